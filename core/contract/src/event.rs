@@ -55,6 +55,16 @@ pub enum EventKind {
     StockWrittenOff,
     #[strum(serialize = "wallet.adjusted")]
     WalletAdjusted,
+    #[strum(serialize = "order.refund_settled")]
+    OrderRefundSettled,
+    #[strum(serialize = "order.refund_voided")]
+    OrderRefundVoided,
+    #[strum(serialize = "order.shipment_tracked")]
+    OrderShipmentTracked,
+    #[strum(serialize = "order.shipment_voided")]
+    OrderShipmentVoided,
+    #[strum(serialize = "stock.unshipped")]
+    StockUnshipped,
 }
 
 /// The CloudEvents `type` for the name of an [`EventKind`].

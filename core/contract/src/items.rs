@@ -4,6 +4,7 @@
 //! location's account is the SKU, a control character, and the location's id. All accounts of an item are in the shard of its SKU.
 
 use crate::currency::Amounts;
+use crate::extensible;
 use crate::ids::ItemId;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::placement::shard_of;
@@ -71,17 +72,24 @@ impl ItemId {
     }
 }
 
-/// The settings that all locations of an item share. `prices` has the prices in named currencies, such as EUR. The
-/// price without a currency is stored separately.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Listing {
-    pub prices: Amounts,
-    /// The item has no price for purchases that name no currency. Its `price` field is then zero, and must not be
-    /// charged.
-    pub lacks_price: bool,
-    /// The item refuses new purchases.
-    pub off_sale: bool,
-    pub locations: BTreeSet<LocationId>,
+extensible! {
+    /// The settings that all locations of an item share. `prices` has the prices in named currencies, such as EUR. The
+    /// price without a currency is stored separately.
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct Listing {
+        pub prices: Amounts,
+        /// The item has no price for purchases that name no currency. Its `price` field is then zero, and must not be
+        /// charged.
+        pub lacks_price: bool,
+        /// The item refuses new purchases.
+        pub off_sale: bool,
+        pub locations: BTreeSet<LocationId>,
+    }
+    #[since(CORRECTIONS)]
+    struct ListingAdded4 {
+        /// What people call the item. Empty if the item has no name.
+        pub name: String,
+    }
 }
 
 /// An item's units at one named location.

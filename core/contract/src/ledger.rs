@@ -126,6 +126,15 @@ pub enum LedgerOp {
     /// Reads each day's sums of sales, until the answer is full. The list has the midnights at which the days begin and
     /// end.
     Sales(Vec<LedgerTime>),
+    /// Like `Sales`, but sums only refunds that were voided, each on the day of its void. This variant and all below it need
+    /// cluster level 4.
+    Voids(Vec<LedgerTime>),
+    /// Like `Index`, but reads the keys below `before` in descending order, which is oldest first.
+    IndexBefore {
+        index: OrderIndex,
+        before: SortKey,
+        limit: u16,
+    },
 }
 
 impl LedgerOp {
@@ -137,6 +146,7 @@ impl LedgerOp {
             Account(_) | Accounts { .. } | Orders { .. } | OrdersOf { .. } => Level::LEDGER,
             Records { .. } | Carts { .. } => Level::LEDGER,
             Index { .. } | OrdersAt(_) | Sales(_) => Level::COMMERCE,
+            Voids(_) | IndexBefore { .. } => Level::CORRECTIONS,
         }
     }
 }
@@ -265,6 +275,12 @@ impl Account {
     pub fn new(id: AccountId, chain: Chain, balance: Balance, reserved: u64) -> Self {
         let (committed, listing, locations, balances) = Default::default();
         Self { id, chain, balance, reserved, committed, listing, locations, balances }
+    }
+
+    /// The lowest cluster level at which all pods can read the account.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        self.own_level().max(self.listing.own_level())
     }
 }
 

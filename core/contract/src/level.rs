@@ -33,6 +33,10 @@ impl Level {
     pub const SHARED_ACKS: Self = Self(3);
     /// The first level at which a refund's default tax follows the refunded lines.
     pub const TAX_BY_LINES: Self = Self(4);
+    /// The first level with settled refunds, voids, actors, the names of items, and lists of orders from the oldest on.
+    pub const CORRECTIONS: Self = Self(4);
+    /// The first level at which the cluster group records the pods' zones.
+    pub const ZONES: Self = Self(4);
     /// The highest level that this build supports.
     pub const HIGHEST: Self = Self(4);
 

@@ -1,8 +1,10 @@
 //! The orders of `/v1`. `requests` has what clients ask for, and [`crate::pricing`] has the arithmetic of an order's money.
 
+mod corrections;
 mod names;
 mod requests;
 
+pub use corrections::{Correction, CorrectionRequest, Tracking, Void};
 pub use names::{Fingerprint, Locator, OrderName, Ref};
 pub use requests::*;
 
@@ -10,6 +12,7 @@ use crate::currency::Currency;
 use crate::extensible;
 use crate::ids::{ItemId, OrderId};
 use crate::items::{LocationId, StockAccount};
+use crate::level::Level;
 use crate::money::Money;
 use crate::time::LedgerTime;
 use serde::{Deserialize, Serialize};
@@ -34,6 +37,8 @@ pub const HOLD_SECONDS_MAX: u32 = 604_800;
 pub type RefundId = SmolStr;
 /// The caller's id of a shipment, unique in its order.
 pub type ShipmentId = SmolStr;
+/// The name of the token with which a change was made.
+pub type Actor = SmolStr;
 /// The shop's own notes on an order.
 pub type Metadata = BTreeMap<String, String>;
 /// A number of units for each [stock account](crate::items).
@@ -151,18 +156,34 @@ extensible! {
         /// Whether the refund cancels units that had not been shipped. Otherwise its units are returns.
         pub unshipped: bool,
     }
+    #[since(CORRECTIONS)]
+    struct RefundAdded4 {
+        /// Whether the provider had already given the money back, so that the shop has nothing to pay.
+        pub settled: bool,
+        /// The provider's id of a settled refund.
+        pub reference: Option<String>,
+        /// A voided refund keeps its amounts here, but they no longer count as refunded.
+        pub voided: Option<Void>,
+    }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Shipment {
-    pub id: ShipmentId,
-    pub reference: Option<String>,
-    pub time: LedgerTime,
-    /// The order's version after the shipment. The version shows which of the order's refunds came before the shipment.
-    pub version: u64,
-    /// The index of each shipped line, and its number of units.
-    pub lines: Vec<(usize, u64)>,
-    pub request: Fingerprint,
+extensible! {
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct Shipment {
+        pub id: ShipmentId,
+        pub reference: Option<String>,
+        pub time: LedgerTime,
+        /// The order's version after the shipment. The version shows which of the order's refunds came before the shipment.
+        pub version: u64,
+        /// The index of each shipped line, and its number of units.
+        pub lines: Vec<(usize, u64)>,
+        pub request: Fingerprint,
+    }
+    #[since(CORRECTIONS)]
+    struct ShipmentAdded4 {
+        pub voided: Option<Void>,
+        pub tracking: Option<Tracking>,
+    }
 }
 
 /// How far the shipping of a paid order has come.
@@ -189,6 +210,17 @@ pub struct Progress {
 }
 
 impl Order {
+    /// The lowest cluster level at which all pods can read the order.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        let (lines, refunds) =
+            (self.lines.iter().map(Line::own_level), self.refunds.iter().map(Refund::own_level));
+        lines
+            .chain(refunds)
+            .chain(self.shipments.iter().map(Shipment::own_level))
+            .fold(self.own_level(), Level::max)
+    }
+
     /// The units that the order has taken from each stock account.
     #[must_use]
     pub fn units(&self) -> UnitsByAccount {
@@ -227,12 +259,19 @@ impl Order {
     #[must_use]
     pub fn bytes(&self) -> usize {
         let lines = self.lines.iter().map(|line| 80 + line.sku.0.len() + line.location.len());
-        let refunds = self.refunds.iter().map(|it| 100 + it.id.len() + it.reason.len() + 45 * it.lines.len());
+        let refunds = self.refunds.iter().map(|it| {
+            100 + it.id.len()
+                + it.reason.len()
+                + it.reference.as_ref().map_or(0, String::len)
+                + 45 * it.lines.len()
+        });
+        let voids: usize = self.voids().map(|void| 100 + void.reason.len()).sum();
         let shipment = |it: &Shipment| {
-            100 + it.id.len() + it.reference.as_ref().map_or(0, String::len) + 30 * it.lines.len()
+            100 + it.id.len() + it.current_reference().map_or(0, String::len) + 30 * it.lines.len()
         };
         let metadata = self.metadata.iter().map(|(key, value)| key.len() + value.len());
-        500 + lines.chain(refunds).chain(self.shipments.iter().map(shipment)).chain(metadata).sum::<usize>()
+        500 + voids
+            + lines.chain(refunds).chain(self.shipments.iter().map(shipment)).chain(metadata).sum::<usize>()
     }
 
     /// For each line, how many of its units are refunded.
@@ -241,7 +280,7 @@ impl Order {
         self.progress().iter().map(|line| line.refunded).collect()
     }
 
-    /// What has become of each line's units.
+    /// What has become of each line's units. The units of a voided refund count, and those of a voided shipment do not.
     #[must_use]
     pub fn progress(&self) -> Vec<Progress> {
         let mut lines = vec![Progress::default(); self.lines.len()];
@@ -254,7 +293,7 @@ impl Order {
                 }
             }
         }
-        for (index, quantity) in self.shipments.iter().flat_map(|shipment| &shipment.lines) {
+        for (index, quantity) in self.standing_shipments().flat_map(|shipment| &shipment.lines) {
             let Some(line) = lines.get_mut(*index) else { continue };
             line.shipped = line.shipped.saturating_add(*quantity);
         }
@@ -273,7 +312,7 @@ impl Order {
             return None;
         }
         let has_units_left = self.progress().iter().any(|line| line.committed > 0);
-        Some(match (has_units_left, self.shipments.is_empty()) {
+        Some(match (has_units_left, self.standing_shipments().next().is_none()) {
             (true, true) => Fulfilment::Open,
             (true, false) => Fulfilment::Partial,
             (false, true) if self.lines.iter().any(|line| line.stock) => Fulfilment::Cancelled,
@@ -284,7 +323,7 @@ impl Order {
     /// When the order was paid. That time is not known for a hold that was captured below cluster level 3.
     #[must_use]
     pub fn paid_at(&self) -> Option<LedgerTime> {
-        let later_versions = (self.refunds.len() + self.shipments.len()) as u64;
+        let later_versions = (self.refunds.len() + self.shipments.len() + self.correction_count()) as u64;
         let was_paid_at_once = self.state == OrderState::Paid && self.version == 1 + later_versions;
         self.captured_at.or(was_paid_at_once.then_some(self.created_at))
     }

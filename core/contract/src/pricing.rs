@@ -23,6 +23,14 @@ impl Line {
     }
 }
 
+impl Refund {
+    /// The money that the provider had already given back when the refund was recorded.
+    #[must_use]
+    pub const fn settled_amount(&self) -> Money {
+        if self.settled { self.amount } else { Money::ZERO }
+    }
+}
+
 impl Order {
     /// The smallest coin of the order's currency. `None` if the order names no currency.
     #[must_use]
@@ -144,9 +152,10 @@ impl Order {
         self.total.saturating_sub(self.wallet_amount())
     }
 
+    /// The sum of the refunds that are not voided.
     #[must_use]
     pub fn refunded(&self) -> Money {
-        self.refunds.iter().map(|refund| refund.amount).sum()
+        self.standing_refunds().map(|refund| refund.amount).sum()
     }
 
     /// The part of one of the order's refunds that went to the wallet.
@@ -155,16 +164,24 @@ impl Order {
         if self.payment == Some(Payment::Wallet) { refund.amount } else { refund.wallet_part }
     }
 
-    /// The part of one of the order's refunds that the provider has to pay.
+    /// The part of one of the order's refunds that goes through the provider. That includes a [settled](Refund::settled_amount)
+    /// amount, which the shop must not pay again.
     #[must_use]
     pub fn refunded_externally(&self, refund: &Refund) -> Money {
         refund.amount.saturating_sub(self.refunded_to_wallet(refund))
     }
 
+    /// The money that the provider has taken, and has not given back.
+    #[must_use]
+    pub fn left_with_provider(&self) -> Money {
+        let given_back = self.standing_refunds().map(|refund| self.refunded_externally(refund)).sum();
+        self.external_amount().saturating_sub(given_back)
+    }
+
     /// The parts of the total and of the tax that are not refunded.
     #[must_use]
     pub fn unrefunded(&self) -> (Money, Money) {
-        let refunded_tax = self.refunds.iter().map(|refund| refund.tax).sum();
+        let refunded_tax = self.standing_refunds().map(|refund| refund.tax).sum();
         (self.total.saturating_sub(self.refunded()), self.tax().saturating_sub(refunded_tax))
     }
 

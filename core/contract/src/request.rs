@@ -5,7 +5,7 @@ pub use crate::ids::{BATCH_MAX, ID_BYTES_MAX, ItemId, OrderId, UserId, batch_ind
 use crate::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use crate::level::Level;
 use crate::money::Money;
-use crate::orders::Order;
+use crate::orders::{Actor, Order};
 use crate::v1::{Declined, V1Answer, V1Op};
 use kassa_protocols::ids::{DiskId, OpId, PodId, Replacement, Shard};
 use serde::{Deserialize, Serialize};
@@ -101,6 +101,17 @@ pub enum Op {
     V1(Arc<V1Op>),
     /// Operator command: records that a backup covers everything up to this time.
     BackedUp(LedgerTime),
+    /// An adjustment whose ledger entry names its actor. [`Self::with_actor`] makes this from the operation of the same name.
+    Attributed(Box<(PlainAdjustment, Actor)>),
+}
+
+/// The operations outside `/v1` that adjust stock or a wallet.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum PlainAdjustment {
+    AddStock(ItemId, u64),
+    SubtractStock(ItemId, u64),
+    AddFunds(UserId, Money),
+    Pay(UserId, Money),
 }
 
 /// How many pods are to hold data.
@@ -322,7 +333,41 @@ impl Op {
             BackedUp(_) => Level::LEDGER,
             Ledger(_, op) => op.level(),
             V1(op) => op.level(),
+            Attributed(_) => Level::CORRECTIONS,
         }
+    }
+
+    /// The operation in a form that all pods understand at this cluster level, if there is one.
+    ///
+    /// An actor is dropped where the level has none, since the client did not ask for it.
+    #[must_use]
+    pub fn at_level(self, level: Level) -> Option<Self> {
+        if self.level() <= level {
+            return Some(self);
+        }
+        let anonymous = if let Self::V1(op) = self {
+            Self::from(op.with_actor(None)?)
+        } else if let Self::Attributed(attributed) = self {
+            Self::from(attributed.0)
+        } else {
+            return None;
+        };
+        (anonymous.level() <= level).then_some(anonymous)
+    }
+
+    /// Makes the operation's ledger entries name `actor`. An operation that records no actor stays as it is.
+    #[must_use]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few operations record an actor")]
+    pub fn with_actor(self, actor: &Actor) -> Self {
+        let adjustment = match self {
+            Self::AddStock { item, units } => PlainAdjustment::AddStock(item, units),
+            Self::SubtractStock { item, units } => PlainAdjustment::SubtractStock(item, units),
+            Self::AddFunds { user, amount } => PlainAdjustment::AddFunds(user, amount),
+            Self::Pay { user, amount } => PlainAdjustment::Pay(user, amount),
+            Self::V1(op) => return op.with_actor(Some(actor.clone())).map_or(Self::V1(op), Self::from),
+            other => return other,
+        };
+        Self::Attributed(Box::new((adjustment, actor.clone())))
     }
 
     /// Whether the operation is read-only.
@@ -335,7 +380,7 @@ impl Op {
             CreateItem(_) | AddStock { .. } | SubtractStock { .. } => false,
             CreateUser | AddFunds { .. } | Pay { .. } | PayOrder { .. } | CancelPayment { .. } => false,
             LoadOrders { .. } | LoadItems { .. } | LoadUsers { .. } => false,
-            Replace { .. } | Scale(_) | Forget(_) | BackedUp(_) => false,
+            Replace { .. } | Scale(_) | Forget(_) | BackedUp(_) | Attributed(_) => false,
             Ledger(_, op) => !matches!(op, LedgerOp::Advance(_) | LedgerOp::Trim(_)),
             V1(op) => op.is_read(),
         }
@@ -349,6 +394,17 @@ impl Op {
     #[must_use]
     pub const fn is_load(&self) -> bool {
         matches!(self, Self::LoadOrders { .. } | Self::LoadItems { .. } | Self::LoadUsers { .. })
+    }
+}
+
+impl From<PlainAdjustment> for Op {
+    fn from(adjustment: PlainAdjustment) -> Self {
+        match adjustment {
+            PlainAdjustment::AddStock(item, units) => Self::AddStock { item, units },
+            PlainAdjustment::SubtractStock(item, units) => Self::SubtractStock { item, units },
+            PlainAdjustment::AddFunds(user, amount) => Self::AddFunds { user, amount },
+            PlainAdjustment::Pay(user, amount) => Self::Pay { user, amount },
+        }
     }
 }
 

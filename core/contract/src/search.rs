@@ -1,6 +1,7 @@
 //! Finding orders: what a search asks for, and the indexes that a payment shard keeps for searches.
 
-use crate::ids::OrderId;
+use crate::ids::{ItemId, OrderId};
+use crate::level::Level;
 use crate::orders::{Fulfilment, Order, OrderState, Ref};
 use crate::time::LedgerTime;
 use serde::{Deserialize, Serialize};
@@ -36,6 +37,33 @@ impl OrderFilter {
             (None, None, Some(awaited)) => OrderIndex::Open(awaited),
             (None, None, None) => OrderIndex::All,
         }
+    }
+}
+
+/// A filter, together with the options that cluster level 4 has added to searches.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrderSearch {
+    pub filter: OrderFilter,
+    pub oldest_first: bool,
+    /// The order holds units of this item, or has some left to ship.
+    pub sku: Option<ItemId>,
+}
+
+impl OrderSearch {
+    #[must_use]
+    pub fn matches(&self, order: &Order) -> bool {
+        let waits_with = |sku: &ItemId| {
+            let mut lines =
+                order.lines.iter().zip(order.progress()).filter(|(line, _)| line.stock && line.sku == *sku);
+            lines.any(|(_, progress)| order.state == OrderState::Held || progress.committed > 0)
+        };
+        self.filter.matches(order) && self.sku.as_ref().is_none_or(waits_with)
+    }
+
+    /// The lowest cluster level at which all pods understand the search.
+    #[must_use]
+    pub const fn level(&self) -> Level {
+        if self.oldest_first || self.sku.is_some() { Level::CORRECTIONS } else { Level::COMMERCE }
     }
 }
 

@@ -8,8 +8,8 @@ use crate::ledger::{Account, Balance, LedgerTime};
 use crate::level::Level;
 use crate::money::Money;
 use crate::orders::{
-    Fingerprint, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine, RefundRequest,
-    ShipmentRequest,
+    Actor, CorrectionRequest, Fingerprint, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine,
+    RefundRequest, ShipmentRequest,
 };
 use kassa_protocols::ids::OpId;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use smol_str::SmolStr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The longest reason or reference, in bytes.
+/// The longest reason, reference or name, in bytes.
 pub const TEXT_BYTES_MAX: usize = 256;
 /// The most rows of a bulk request, and the most lines of all its orders together.
 pub const ROWS_MAX: usize = 128;
@@ -64,6 +64,7 @@ pub enum V1Op {
     Ship(Locator, ShipmentRequest),
     /// Moves the end of a hold to this time, unless the hold ends later already.
     Extend(Locator, LedgerTime),
+    Correct(Locator, CorrectionRequest),
 }
 
 extensible! {
@@ -86,6 +87,13 @@ extensible! {
         /// Locations that the item is to have, besides those that it has already.
         pub locations: BTreeSet<LocationId>,
     }
+    #[since(CORRECTIONS)]
+    struct ItemRowAdded4 {
+        /// Replaces the item's name. An empty name removes it.
+        pub name: Option<String>,
+        /// The actor of the whole row, including its adjustment.
+        pub actor: Option<Actor>,
+    }
 }
 
 extensible! {
@@ -101,6 +109,18 @@ extensible! {
         pub location: LocationId,
         /// Makes the adjustment a transfer: the added units are taken from this other location.
         pub from: Option<LocationId>,
+    }
+    #[since(CORRECTIONS)]
+    struct StockAdjustmentAdded4 {
+        pub actor: Option<Actor>,
+    }
+}
+
+impl StockAdjustment {
+    /// The hash by which a repeated request is recognized. A repeat may have another actor.
+    #[must_use]
+    pub fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&Self { actor: None, ..self.clone() })
     }
 }
 
@@ -127,6 +147,18 @@ extensible! {
     }
     struct WalletAdjustmentAdded {
         pub currency: Option<Currency>,
+    }
+    #[since(CORRECTIONS)]
+    struct WalletAdjustmentAdded4 {
+        pub actor: Option<Actor>,
+    }
+}
+
+impl WalletAdjustment {
+    /// The hash by which a repeated request is recognized. A repeat may have another actor.
+    #[must_use]
+    pub fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&Self { actor: None, ..self.clone() })
     }
 }
 
@@ -160,6 +192,10 @@ extensible! {
         pub committed: u64,
         /// The wallet's new balance in the adjustment's named currency.
         pub currency_balance: Money,
+    }
+    #[since(CORRECTIONS)]
+    struct AdjustedAdded4 {
+        pub actor: Option<Actor>,
     }
 }
 
@@ -230,6 +266,15 @@ pub enum Declined {
     NotForSale(ItemId),
     LocationNotFound(ItemId, LocationId),
     TooManyLocations,
+    /// This variant and all below it occur only from cluster level 4 on.
+    RefundNotFound,
+    ShipmentNotFound,
+    /// The shipment with this id is voided, so its parcel must not leave.
+    ShipmentVoided,
+    /// Without the shipment, the customer would have returned more units than were shipped.
+    AlreadyReturned(String),
+    /// The shipment was allowed beyond the order's limits, and so cannot be voided.
+    ShipmentBeyondLimits,
 }
 
 impl V1Op {
@@ -237,21 +282,57 @@ impl V1Op {
     #[must_use]
     pub fn level(&self) -> Level {
         use V1Op::*;
-        let is_new = match self {
+        match self {
             PutItem(row) => {
-                row.is_extended() || row.adjustment.as_ref().is_some_and(StockAdjustment::is_extended)
+                row.adjustment.iter().map(StockAdjustment::own_level).fold(row.own_level(), Level::max)
             }
-            AdjustStock(_, adjustment) => adjustment.is_extended(),
-            PutCustomer(_, Some(adjustment)) | AdjustWallet(_, adjustment) => adjustment.is_extended(),
+            AdjustStock(_, adjustment) => adjustment.own_level(),
+            PutCustomer(_, Some(adjustment)) | AdjustWallet(_, adjustment) => adjustment.own_level(),
             Purchase(purchase) => {
-                purchase.is_extended() || purchase.lines.iter().any(PurchaseLine::is_extended)
+                purchase.lines.iter().map(PurchaseLine::own_level).fold(purchase.own_level(), Level::max)
             }
-            Refund(_, refund) => refund.is_extended(),
-            FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => false,
-            PutCustomer(_, None) | Capture(..) | Release(_) => false,
-            Ship(..) | Extend(..) => true,
-        };
-        if is_new { Level::COMMERCE } else { Level::LEDGER }
+            Refund(_, refund) => refund.own_level(),
+            FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => Level::LEDGER,
+            PutCustomer(_, None) | Capture(..) | Release(_) => Level::LEDGER,
+            Ship(_, shipment) => shipment.own_level().max(Level::COMMERCE),
+            Extend(..) => Level::COMMERCE,
+            Correct(..) => Level::CORRECTIONS,
+        }
+    }
+
+    #[must_use]
+    pub const fn actor(&self) -> Option<&Actor> {
+        use V1Op::*;
+        match self {
+            PutItem(ItemRow { actor, .. })
+            | AdjustStock(_, StockAdjustment { actor, .. })
+            | PutCustomer(_, Some(WalletAdjustment { actor, .. }))
+            | AdjustWallet(_, WalletAdjustment { actor, .. })
+            | Refund(_, RefundRequest { actor, .. })
+            | Ship(_, ShipmentRequest { actor, .. })
+            | Correct(_, CorrectionRequest { actor, .. }) => actor.as_ref(),
+            FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => None,
+            PutCustomer(_, None) | Purchase(_) | Capture(..) | Release(_) | Extend(..) => None,
+        }
+    }
+
+    /// A copy of the operation with this actor. `None` for an operation that records no actor, such as a purchase.
+    #[must_use]
+    pub fn with_actor(&self, actor: Option<Actor>) -> Option<Self> {
+        use V1Op::*;
+        Some(match self {
+            PutItem(row) => PutItem(ItemRow { actor, ..row.clone() }),
+            AdjustStock(sku, it) => AdjustStock(sku.clone(), StockAdjustment { actor, ..it.clone() }),
+            PutCustomer(id, Some(it)) => {
+                PutCustomer(id.clone(), Some(WalletAdjustment { actor, ..it.clone() }))
+            }
+            AdjustWallet(id, it) => AdjustWallet(id.clone(), WalletAdjustment { actor, ..it.clone() }),
+            Refund(order, it) => Refund(order.clone(), RefundRequest { actor, ..it.clone() }),
+            Ship(order, it) => Ship(order.clone(), ShipmentRequest { actor, ..it.clone() }),
+            Correct(order, it) => Correct(order.clone(), CorrectionRequest { actor, ..it.clone() }),
+            FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => return None,
+            PutCustomer(_, None) | Purchase(_) | Capture(..) | Release(_) | Extend(..) => return None,
+        })
     }
 
     #[must_use]
@@ -259,12 +340,13 @@ impl V1Op {
         matches!(self, Self::FindStockAdjustment(..) | Self::FindWalletAdjustment(..) | Self::FindOrder(_))
     }
 
-    /// The key by which a leader recognizes a repeat of the operation. It is a hash of the operation. `PutItem` has no
-    /// id of its own, so its hash also covers the request's idempotency key.
+    /// The key by which a leader recognizes a repeat of the operation. It is a hash of the operation without its actor.
+    /// `PutItem` has no id of its own, so its hash also covers the request's idempotency key.
     #[must_use]
     pub fn key(&self, of_request: OpId) -> OpId {
         let of_request = matches!(self, Self::PutItem(_)).then_some(of_request);
-        OpId(u128::from_be_bytes(Fingerprint::of(&(of_request, self)).0))
+        let anonymous = self.actor().and_then(|_| self.with_actor(None));
+        OpId(u128::from_be_bytes(Fingerprint::of(&(of_request, anonymous.as_ref().unwrap_or(self))).0))
     }
 }
 

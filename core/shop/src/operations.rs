@@ -11,7 +11,7 @@ use super::stock::{self, Stock};
 use kassa_contract::ledger::{LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Locator, Purchase};
-use kassa_contract::request::{ItemId, Op, OrderId, UserId};
+use kassa_contract::request::{ItemId, Op, OrderId, PlainAdjustment, UserId};
 use kassa_contract::v1::V1Op;
 use kassa_protocols::ids::{Module, OpId, Shard, ShardNo};
 use kassa_protocols::placement::{shard_of, shard_of_hash};
@@ -127,6 +127,20 @@ impl Typed {
             }
             Op::Ledger(Shard { no, .. }, op) => Self::Payment(no, of_ledger(op, payment::Query::Ledger)),
             Op::V1(op) => Self::of_v1(V1Op::clone(&op), key, shards),
+            Op::Attributed(attributed) => match *attributed {
+                (PlainAdjustment::AddStock(item, units), actor) => {
+                    of_item(item.clone(), Write(Items::AddBy { key, item, units, actor }))
+                }
+                (PlainAdjustment::SubtractStock(item, units), actor) => {
+                    of_item(item.clone(), Write(Items::SubtractBy { key, item, units, actor }))
+                }
+                (PlainAdjustment::AddFunds(user, amount), actor) => {
+                    of_user(user.clone(), Write(Users::AddFundsBy { key, user, amount, actor }))
+                }
+                (PlainAdjustment::Pay(user, amount), actor) => {
+                    of_user(user.clone(), Write(Users::PayBy { key, user, amount, actor }))
+                }
+            },
         }
     }
 
@@ -164,6 +178,9 @@ impl Typed {
                 of_order(&order),
                 Write(Users::Extend { order, until, now: LedgerTime::UNSTAMPED }),
             ),
+            V1Op::Correct(order, it) => {
+                Self::Payment(of_order(&order), Write(Users::Correct { order, request: it.into() }))
+            }
             V1Op::Release(order) => Self::Payment(of_order(&order), Write(Users::Release(order))),
             V1Op::Refund(order, it) => {
                 Self::Payment(of_order(&order), Write(Users::Refund { order, refund: it.into() }))

@@ -6,6 +6,7 @@ use super::ledger::{ColdRead, Entry, Ledger};
 use super::machine::Sharded;
 use bytes::Bytes;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp};
+use kassa_contract::level::Level;
 use kassa_protocols::ids::{Module, ShardNo};
 use kassa_protocols::tables::State;
 
@@ -29,8 +30,17 @@ pub trait Restorable: Sharded {
     /// stores all batches.
     fn home(key: &[u8], shards: u16) -> ShardNo;
 
-    /// Whether a backed-up record has fields of cluster level 3.
-    fn is_extended(key: &[u8], stored: &[u8]) -> bool;
+    /// Whether a backed-up record has fields of cluster level 3 or above.
+    #[must_use]
+    fn is_extended(key: &[u8], stored: &[u8]) -> bool {
+        Self::level_of(key, stored) > Level::LEDGER
+    }
+
+    /// The lowest cluster level at which all pods can read a backed-up record.
+    #[must_use]
+    fn level_of(_key: &[u8], _stored: &[u8]) -> Level {
+        Level::LEDGER
+    }
 
     /// Stores one record from the backup's copy of the tables. Batches of test data go to [`Self::import_batch`]
     /// instead. Returns the highest Paxos ballot round in the record's transaction ids, or 0. The restored cluster must

@@ -45,7 +45,8 @@ use super::record::txn_key;
 use kassa_contract::items::{LocationId, LocationUnits, StockAccount, split_account};
 use kassa_contract::ledger::{Account, AccountId, Balance, DeliveryNo, LedgerOp};
 use kassa_contract::money::Money;
-use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX, batch_index};
+use kassa_contract::orders::Actor;
+use kassa_contract::request::{Answer, ItemId, Refusal, batch_index};
 use kassa_contract::v1::Declined;
 use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
@@ -216,8 +217,20 @@ impl Stock {
         item: &Item,
         change: Option<Change>,
     ) {
-        assert!(item.on_hand() <= UNITS_MAX, "the bound of stock holds");
+        assert!(item.on_hand() <= item::ON_HAND_MAX, "the bound of stock holds");
         self.ledger.post_after::<Items>(view, &id.0, before, item, change);
+    }
+
+    /// Runs a rule whose ledger entries name `actor`.
+    fn acting_as(
+        &mut self,
+        actor: Option<Actor>,
+        rule: impl FnOnce(&mut Self) -> Result<Answer, Refusal>,
+    ) -> Outcome {
+        self.ledger.actor = actor;
+        let result = rule(self);
+        self.ledger.actor = None;
+        result.into()
     }
 
     fn create(&mut self, view: &mut State, item: &ItemId, price: Money) -> Outcome {
@@ -446,6 +459,12 @@ impl Machine for Stock {
             Command::Create { key: _, item, price } => self.create(cx.records, item, *price),
             Command::Add { key, item, units } => self.add(cx, *key, item, *units).into(),
             Command::Subtract { key, item, units } => self.subtract(cx, *key, item, *units).into(),
+            Command::AddBy { key, item, units, actor } => {
+                self.acting_as(Some(actor.clone()), |stock| stock.add(cx, *key, item, *units))
+            }
+            Command::SubtractBy { key, item, units, actor } => {
+                self.acting_as(Some(actor.clone()), |stock| stock.subtract(cx, *key, item, *units))
+            }
             Command::Load(batch) => self.load(cx.records, batch),
             Command::Reserve { txn, lines, watermark } | Command::Lock { txn, lines, watermark } => {
                 self.raise_watermark(cx.records, *watermark);
@@ -456,8 +475,10 @@ impl Machine for Stock {
                 self.raise_watermark(cx.records, *watermark);
                 self.reserve(cx.records, *txn, lines, false, Some(purpose)).unwrap_or_else(Outcome::Refused)
             }
-            Command::Put { key, row } => self.put(cx, *key, row).into(),
-            Command::Adjust { item, adjustment } => self.adjust(cx.records, item, adjustment).into(),
+            Command::Put { key, row } => self.acting_as(row.actor.clone(), |stock| stock.put(cx, *key, row)),
+            Command::Adjust { item, adjustment } => {
+                self.acting_as(adjustment.actor.clone(), |stock| stock.adjust(cx.records, item, adjustment))
+            }
             Command::Deliver { payment, deliveries } => self.deliver(cx.records, *payment, deliveries),
             Command::Clock(time) => {
                 self.ledger.advance(*time);

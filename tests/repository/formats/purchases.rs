@@ -137,6 +137,7 @@ impl Shop {
             delta,
             reason: "birthday".to_owned(),
             currency: None,
+            actor: None,
         };
         self.payment.apply(payment::Command::Put { user: "bob".into(), adjustment: Some(gift(5)) });
         // A repeat, and then the same id with another amount.

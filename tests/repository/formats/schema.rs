@@ -18,7 +18,9 @@ pub fn lines() -> Vec<String> {
 
 impl Schema {
     pub fn trace(encoding: Encoding) -> Self {
-        let mut tracer = Tracer::new(TracerConfig::default().is_human_readable(encoding == Encoding::Json));
+        // With zeros, the tracer would make up the currency that announces an extended `Listing`.
+        let config = TracerConfig::default().default_u8_value(1);
+        let mut tracer = Tracer::new(config.is_human_readable(encoding == Encoding::Json));
         let mut listed = BTreeMap::new();
         for it in types::all().into_iter().filter(|it| it.encoding == encoding) {
             let Shape::Traced { trace, .. } = it.shape else { continue };

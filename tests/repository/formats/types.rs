@@ -20,7 +20,7 @@ use serde_reflection::{Format, Samples, Tracer};
 use std::marker::PhantomData;
 
 pub fn all() -> Vec<Type> {
-    [of_level_1(), of_level_2(), of_level_3(), of_operators()].into_iter().flatten().collect()
+    [of_level_1(), of_level_2(), of_level_3(), of_level_4(), of_operators()].into_iter().flatten().collect()
 }
 
 fn of_level_1() -> Vec<Type> {
@@ -144,6 +144,23 @@ fn of_level_3() -> Vec<Type> {
         postcard::<kassa_contract::ledger::AccountAdded>("AccountAdded"),
         postcard::<ledger::PostingAdded>("PostingAdded"),
         postcard::<ledger::DecisionAdded>("DecisionAdded"),
+    ]
+}
+
+fn of_level_4() -> Vec<Type> {
+    vec![
+        postcard::<orders::Correction>("Correction"),
+        postcard::<request::PlainAdjustment>("PlainAdjustment"),
+        postcard::<orders::RefundRequestAdded4>("RefundRequestAdded4"),
+        postcard::<orders::ShipmentRequestAdded4>("ShipmentRequestAdded4"),
+        postcard::<orders::RefundAdded4>("RefundAdded4"),
+        postcard::<orders::ShipmentAdded4>("ShipmentAdded4"),
+        postcard::<v1::ItemRowAdded4>("ItemRowAdded4"),
+        postcard::<v1::StockAdjustmentAdded4>("StockAdjustmentAdded4"),
+        postcard::<v1::WalletAdjustmentAdded4>("WalletAdjustmentAdded4"),
+        postcard::<v1::AdjustedAdded4>("AdjustedAdded4"),
+        postcard::<kassa_contract::items::ListingAdded4>("ListingAdded4"),
+        postcard::<ledger::PostingAdded4>("PostingAdded4"),
     ]
 }
 

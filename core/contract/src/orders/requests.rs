@@ -1,6 +1,6 @@
 //! What a purchase, a refund and a shipment ask for.
 
-use super::{Fingerprint, Metadata, OrderName, RefundId, ShipmentId, UnitsByAccount, sum_by_account};
+use super::{Actor, Fingerprint, Metadata, OrderName, RefundId, ShipmentId, UnitsByAccount, sum_by_account};
 use crate::currency::Currency;
 use crate::extensible;
 use crate::ids::{ItemId, OrderId};
@@ -111,6 +111,24 @@ extensible! {
         /// Pays the whole refund into the customer's wallet, even if the order was paid through an outside provider.
         pub to_wallet: bool,
     }
+    #[since(CORRECTIONS)]
+    struct RefundRequestAdded4 {
+        /// Records money that the provider has already given back, as in a chargeback.
+        pub settled: bool,
+        /// The provider's id of a settled refund.
+        pub reference: Option<String>,
+        /// Refuses a new refund unless the order has this version.
+        pub if_version: Option<u64>,
+        pub actor: Option<Actor>,
+    }
+}
+
+impl RefundRequest {
+    /// The hash by which a repeated request is recognized. A repeat may have another `if_version` and another actor.
+    #[must_use]
+    pub fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&Self { if_version: None, actor: None, ..self.clone() })
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -129,11 +147,27 @@ pub struct Returned {
     pub restock: bool,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct ShipmentRequest {
-    pub id: ShipmentId,
-    /// The units to ship of each line. Without lines, all paid units that still await shipment are shipped.
-    pub lines: Vec<(LineName, u64)>,
-    /// The carrier's tracking number, for example.
-    pub reference: Option<String>,
+extensible! {
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct ShipmentRequest {
+        pub id: ShipmentId,
+        /// The units to ship of each line. Without lines, all paid units that still await shipment are shipped.
+        pub lines: Vec<(LineName, u64)>,
+        /// The carrier's tracking number, for example.
+        pub reference: Option<String>,
+    }
+    #[since(CORRECTIONS)]
+    struct ShipmentRequestAdded4 {
+        /// Refuses a new shipment unless the order has this version.
+        pub if_version: Option<u64>,
+        pub actor: Option<Actor>,
+    }
+}
+
+impl ShipmentRequest {
+    /// The hash by which a repeated request is recognized. A repeat may have another `if_version` and another actor.
+    #[must_use]
+    pub fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&Self { if_version: None, actor: None, ..self.clone() })
+    }
 }

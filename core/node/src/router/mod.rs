@@ -100,17 +100,17 @@ impl Router {
         request: Request,
         deadline: Time,
     ) {
+        // Until the cluster has the level that the operation needs, some pod may run a release that does not know the operation.
+        let Some(op) = request.op.at_level(pod.shards.level()) else {
+            return pod.out.reply(client, Outcome::Unavailable);
+        };
+        let request = Request { op, ..request };
         let (typed, known) = (Typed::of(&request.op, request.key, self.config.shards), self.config.pods_max);
         if let Typed::Cluster(Command::Scale { scale, .. }) = typed
             && scale.pods > known
         {
             let why = NotScaled::TooMany { pods: scale.pods, known };
             return pod.out.reply(client, Outcome::Refused(Refusal::NotScaled(why)));
-        }
-        // The operation needs a higher cluster level. Until the level is raised, some pod may run a release that does not know
-        // the operation.
-        if request.op.level() > pod.shards.level() {
-            return pod.out.reply(client, Outcome::Unavailable);
         }
         if self.ingress.len() >= self.config.limits.requests_max {
             return pod.out.reply(client, Outcome::Overloaded);

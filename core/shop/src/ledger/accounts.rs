@@ -132,11 +132,20 @@ pub(super) fn save_account<T: AccountRecord>(state: &mut State, key: &[u8], reco
 
 impl Posting {
     /// Makes an account's next entry. `chain` has the version and the position of the account's newest entry so far.
-    /// `committed` and `currency_balance` are left at zero.
+    /// `committed` and `currency_balance` are left at zero, and there is no actor.
     #[must_use]
     pub fn after(account: &AccountId, chain: Chain, balance: Balance, change: Change) -> Self {
         let (account, version, previous) = (account.clone(), chain.version + 1, chain.last);
-        Self { account, version, previous, balance, change, committed: 0, currency_balance: Money::ZERO }
+        Self {
+            account,
+            version,
+            previous,
+            balance,
+            change,
+            committed: 0,
+            currency_balance: Money::ZERO,
+            actor: None,
+        }
     }
 }
 
@@ -193,8 +202,9 @@ impl Ledger {
         let balance = A::balance(after).0;
         let Chain { version, last: previous } = self.open_account::<A>(state, id, before, &balance);
         let (committed, currency_balance) = (after.committed(), after.currency_balance(change.currency()));
-        let (account, version) = (id.clone(), version + 1);
-        let posting = Posting { account, version, previous, balance, change, committed, currency_balance };
+        let (account, version, actor) = (id.clone(), version + 1, self.actor.clone());
+        let posting =
+            Posting { account, version, previous, balance, change, committed, currency_balance, actor };
         Entry { time: self.head.time, body: Body::Posting(posting) }
     }
 
@@ -243,8 +253,8 @@ impl Ledger {
         };
         let opening = current.map_or(after.emptied(), |current| current.with_kept(after.is_kept()));
         let explained = stored.filter(|_| chain.version > 0).map_or(0, Balance::value);
-        let posting =
-            Posting::after(id, chain, opening, Change::Opened { reason, delta: opening.value() - explained });
+        let change = Change::Opened { reason, delta: opening.value() - explained };
+        let posting = Posting { actor: self.actor.clone(), ..Posting::after(id, chain, opening, change) };
         Chain { version: posting.version, last: self.append(state, Body::Posting(posting)) }
     }
 

@@ -72,8 +72,9 @@ impl Ledger {
             self.post(state, accounts, id, after, Some(Change::Adjusted(adjustment.clone()))).version;
         let (time, balance) = (self.head.time, A::balance(after).0);
         let (committed, currency_balance) = (after.committed(), after.currency_balance(adjustment.currency));
+        let (account, actor) = (id.clone(), self.actor.clone());
         let adjusted =
-            Adjusted { account: id.clone(), time, version, balance, adjustment, committed, currency_balance };
+            Adjusted { account, time, version, balance, adjustment, committed, currency_balance, actor };
         save_adjusted(state, &adjusted);
         adjusted
     }

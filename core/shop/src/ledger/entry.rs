@@ -10,7 +10,7 @@ use kassa_contract::extensible;
 use kassa_contract::items::Listing;
 use kassa_contract::ledger::{AccountId, Balance, LedgerTime, Position, Sales};
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Order, OrderName, OrderState};
+use kassa_contract::orders::{Actor, Order, OrderName, OrderState};
 use kassa_contract::request::{ItemId, OrderId, UserId};
 use kassa_contract::v1::Adjustment;
 use kassa_protocols::ids::{Incarnation, TxnId};
@@ -74,6 +74,11 @@ extensible! {
         /// If the change names a currency, the wallet's new balance in that currency.
         pub currency_balance: Money,
     }
+    #[since(CORRECTIONS)]
+    struct PostingAdded4 {
+        /// Who made the change. The entries of purchases and holds name nobody, nor do stock's moves of an order's units.
+        pub actor: Option<Actor>,
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,7 +107,7 @@ pub enum Change {
         units: u64,
         left: u64,
     },
-    /// An item's prices in named currencies, its locations or its sale status have changed. This variant and the next
+    /// An item's name, its prices in named currencies, its locations or its sale status have changed. This variant and the next
     /// occur only from cluster level 3 on.
     Listed(Box<Listing>),
     /// A transfer has taken units from this location. The next entry is the `Adjusted` of the receiving location.
@@ -205,7 +210,7 @@ impl Change {
             }
             Self::Moved { cause, units, .. } => cause.kind.signs().0 * i128::from(*units),
             Self::Placed(order) => -order.wallet_amount().to_units(),
-            Self::Decided(decision) => decision.credit().to_units(),
+            Self::Decided(decision) => decision.credit().to_units() - decision.debit().to_units(),
             Self::Cart(CartEvent::PaidBefore, ..) | Self::Repriced | Self::Listed(_) => 0,
         }
     }
@@ -234,7 +239,7 @@ impl Change {
         cart.receipt()
     }
 
-    /// The change's contribution to the day's sales and refunds.
+    /// The change's contribution to the day's sales and refunds. A void contributes nothing.
     ///
     /// Only amounts without a currency are summed. A sale or refund in a currency such as EUR is counted, but its
     /// amount is left out.
@@ -262,6 +267,9 @@ impl Change {
                 OrderEvent::Refunded(it) => refund(it.amount),
                 OrderEvent::Released | OrderEvent::Expired | OrderEvent::Replaced { .. } => Sales::default(),
                 OrderEvent::Extended(_) | OrderEvent::Shipped(_) => Sales::default(),
+                OrderEvent::RefundVoided(_)
+                | OrderEvent::ShipmentVoided(_)
+                | OrderEvent::ShipmentTracked(_) => Sales::default(),
             },
             Self::Cart(..) | Self::Placed(_) | Self::Opened { .. } | Self::Repriced | Self::Adjusted(_) => {
                 Sales::default()

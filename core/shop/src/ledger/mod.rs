@@ -11,6 +11,7 @@
 mod accounts;
 mod adjustments;
 mod entry;
+mod levels;
 mod moves;
 mod orders;
 mod reads;
@@ -21,7 +22,8 @@ mod tests;
 pub use accounts::{AccountRecord, Accounts, Before, decode_account};
 pub use adjustments::{ADJUSTMENTS, account_of_adjustment, adjusted_before, find_adjustment};
 pub use entry::{
-    Body, Cart, CartEvent, Cause, Change, Entry, Fork, ForkReason, Opening, Posting, PostingAdded, Sale,
+    Body, Cart, CartEvent, Cause, Change, Entry, Fork, ForkReason, Opening, Posting, PostingAdded,
+    PostingAdded4, Sale,
 };
 pub use moves::{Move, MoveKind, Moves, Pool};
 pub use orders::{Decision, DecisionAdded, OrderEvent};
@@ -31,6 +33,7 @@ pub use restore::import_account;
 use super::record::{Key, RECORD_VERSION, body, decode, encode, key_in};
 use bytes::Bytes;
 use kassa_contract::ledger::{Head, LedgerTime, Position, Sales};
+use kassa_contract::orders::Actor;
 use kassa_protocols::encoding;
 use kassa_protocols::tables::State;
 
@@ -50,6 +53,8 @@ pub struct Ledger {
     head: Head,
     /// The encoded entries of the open page, each prefixed with its length.
     open: Vec<u8>,
+    /// The actor of the command that is being applied, whom new postings name. `None` between commands.
+    pub(crate) actor: Option<Actor>,
 }
 
 #[must_use]
@@ -66,7 +71,7 @@ impl Ledger {
 
     fn decode(stored: &[u8]) -> Self {
         let (head, open): (Head, Bytes) = decode(stored);
-        Self { head, open: open.into() }
+        Self { head, open: open.into(), actor: None }
     }
 
     /// Encodes the ledger's in-memory state for a checkpoint: its [`Head`], and the page that is still being filled.

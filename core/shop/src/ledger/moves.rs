@@ -39,6 +39,8 @@ pub enum MoveKind {
     Cancel(RefundId),
     /// Committed units are cancelled, and cannot be sold again.
     WriteOff(RefundId),
+    /// The units of a voided shipment are on hand and committed again. Occurs only from cluster level 4 on.
+    Unship(ShipmentId),
 }
 
 /// Where the units of an account can be. Reserved units count as available here, since a reservation makes no ledger entry.
@@ -83,6 +85,7 @@ impl MoveKind {
             Self::Ship(_) | Self::WriteOff(_) => (Committed, Outside),
             Self::Cancel(_) => (Committed, Available),
             Self::Restock(_) => (Outside, Available),
+            Self::Unship(_) => (Outside, Committed),
         }
     }
 

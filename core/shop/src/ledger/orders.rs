@@ -54,6 +54,11 @@ pub enum OrderEvent {
         freed: UnitsByAccount,
     },
     Shipped(Shipment),
+    /// This variant and all below it occur only from cluster level 4 on. Each has the whole refund or shipment, as it is after
+    /// the correction.
+    RefundVoided(Refund),
+    ShipmentVoided(Shipment),
+    ShipmentTracked(Shipment),
 }
 
 impl Decision {
@@ -122,6 +127,24 @@ impl Decision {
                 order.refunds.push(refund.clone());
                 vec![(MoveKind::Restock(refund.id.clone()), order.restocked(refund))]
             }
+            OrderEvent::RefundVoided(Refund { id, voided, .. }) => {
+                if let Some(refund) = order.refunds.iter_mut().find(|it| it.id == *id) {
+                    refund.voided.clone_from(voided);
+                }
+                Vec::new()
+            }
+            OrderEvent::ShipmentVoided(Shipment { id, lines, voided, .. }) => {
+                if let Some(shipment) = order.shipments.iter_mut().find(|it| it.id == *id) {
+                    shipment.voided.clone_from(voided);
+                }
+                vec![(MoveKind::Unship(id.clone()), order.units_of(lines.iter().copied()))]
+            }
+            OrderEvent::ShipmentTracked(Shipment { id, tracking, .. }) => {
+                if let Some(shipment) = order.shipments.iter_mut().find(|it| it.id == *id) {
+                    shipment.tracking.clone_from(tracking);
+                }
+                Vec::new()
+            }
         };
         let cause = |kind| Move { order: order.name.clone(), version: self.version, kind };
         moves.into_iter().map(|(kind, units)| (cause(kind), units)).collect()
@@ -131,11 +154,27 @@ impl Decision {
     #[must_use]
     pub fn credit(&self) -> Money {
         match &self.event {
-            OrderEvent::Refunded(refund) if self.payment == Some(Payment::Wallet) => refund.amount,
-            OrderEvent::Refunded(refund) => refund.wallet_part,
+            OrderEvent::Refunded(refund) => self.wallet_part_of(refund),
             OrderEvent::Released | OrderEvent::Expired | OrderEvent::Replaced { .. } => self.wallet_part,
             OrderEvent::Captured { .. } | OrderEvent::Extended(_) | OrderEvent::Shipped(_) => Money::ZERO,
+            OrderEvent::RefundVoided(_) | OrderEvent::ShipmentVoided(_) | OrderEvent::ShipmentTracked(_) => {
+                Money::ZERO
+            }
         }
+    }
+
+    /// The money that the decision takes from the wallet, in the order's currency.
+    #[must_use]
+    pub fn debit(&self) -> Money {
+        if let OrderEvent::RefundVoided(refund) = &self.event {
+            self.wallet_part_of(refund)
+        } else {
+            Money::ZERO
+        }
+    }
+
+    fn wallet_part_of(&self, refund: &Refund) -> Money {
+        if self.payment == Some(Payment::Wallet) { refund.amount } else { refund.wallet_part }
     }
 }
 

@@ -74,9 +74,12 @@ impl Ledger {
                 accounts: accounts.find(view, id).into_iter().collect(),
                 next: None,
             },
-            LedgerOp::Orders { .. } | LedgerOp::OrdersAt(_) | LedgerOp::Index { .. } | LedgerOp::Sales(_) => {
-                LedgerAnswer::Orders { orders: Vec::new(), next: None }
-            }
+            LedgerOp::Orders { .. }
+            | LedgerOp::OrdersAt(_)
+            | LedgerOp::Index { .. }
+            | LedgerOp::Sales(_)
+            | LedgerOp::Voids(_)
+            | LedgerOp::IndexBefore { .. } => LedgerAnswer::Orders { orders: Vec::new(), next: None },
             LedgerOp::Records { table, after, limit } => list_records(view, *table, after, *limit),
             LedgerOp::Carts { .. } => LedgerAnswer::Records { records: Vec::new(), next: None },
             LedgerOp::Accounts { after, limit } => {
@@ -134,6 +137,8 @@ fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Byt
         | LedgerOp::Index { .. }
         | LedgerOp::OrdersAt(_)
         | LedgerOp::Sales(_)
+        | LedgerOp::Voids(_)
+        | LedgerOp::IndexBefore { .. }
         | LedgerOp::Trim(_) => {
             unreachable!("{op:?} reads no pages")
         }

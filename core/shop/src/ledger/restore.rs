@@ -53,10 +53,11 @@ impl Ledger {
             older => after_image(older, &posting),
         };
         if let Change::Adjusted(adjustment) = &posting.change {
-            let (account, adjustment) = (posting.account.clone(), adjustment.clone());
+            let (account, adjustment, actor) =
+                (posting.account.clone(), adjustment.clone(), posting.actor.clone());
             save_adjusted(
                 state,
-                &Adjusted { account, time, version, balance, adjustment, committed, currency_balance },
+                &Adjusted { account, time, version, balance, adjustment, committed, currency_balance, actor },
             );
         }
         let version = chain.version.max(version);

@@ -8,7 +8,7 @@ use crate::receipt::Receipt;
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Locator, RefundRequest, ShipmentRequest};
+use kassa_contract::orders::{Actor, CorrectionRequest, Locator, RefundRequest, ShipmentRequest};
 use kassa_contract::request::UserId;
 use kassa_contract::v1::WalletAdjustment;
 use kassa_protocols::ids::{OpId, ShardNo, TxnId};
@@ -123,13 +123,33 @@ pub enum Command {
         order: Locator,
         refund: Box<RefundRequest>,
     },
+    /// Corrects a refund or a shipment. This variant and all below it are logged only from cluster level 4 on.
+    Correct {
+        order: Locator,
+        request: Box<CorrectionRequest>,
+    },
+    /// `AddFunds` with an actor.
+    AddFundsBy {
+        key: OpId,
+        user: UserId,
+        amount: Money,
+        actor: Actor,
+    },
+    /// `Pay` with an actor.
+    PayBy {
+        key: OpId,
+        user: UserId,
+        amount: Money,
+        actor: Actor,
+    },
 }
 
 impl Command {
-    /// The form of this command that a leader logs at this cluster level.
+    /// The form of this command that a leader logs at this cluster level. A request with newer fields shows that the
+    /// cluster has their level, even if the leader has not heard of it yet.
     #[must_use]
     pub fn at_level(self, level: Level) -> Self {
-        if level >= Level::TAX_BY_LINES
+        if matches!(&self, Self::Refund { refund, .. } if level.max(refund.own_level()) >= Level::TAX_BY_LINES)
             && let Self::Refund { order, refund } = self
         {
             Self::RefundTaxedByLines { order, refund }
@@ -147,6 +167,7 @@ impl Command {
     pub fn user(&self) -> Option<&UserId> {
         match self {
             Self::AddFunds { user, .. } | Self::Pay { user, .. } => Some(user),
+            Self::AddFundsBy { user, .. } | Self::PayBy { user, .. } => Some(user),
             Self::Put { user, .. } | Self::Adjust { user, .. } => Some(user),
             Self::Place(place) => Some(&place.purchase.name.customer),
             // These commands have no user id to return. Those that change a wallet look the user up in their order.
@@ -158,6 +179,7 @@ impl Command {
             | Self::Release(_)
             | Self::Refund { .. }
             | Self::RefundTaxedByLines { .. }
+            | Self::Correct { .. }
             | Self::Expire(_)
             | Self::Delivered { .. } => None,
             Self::PayOrder { order, .. }
@@ -181,11 +203,27 @@ impl Command {
         | Self::Refund { order, .. }
         | Self::RefundTaxedByLines { order, .. }
         | Self::Ship { order, .. }
+        | Self::Correct { order, .. }
         | Self::Extend { order, .. } = self
         {
             Some(order)
         } else {
             None
+        }
+    }
+
+    /// Whom the command's ledger entries name.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few commands have an actor")]
+    pub(super) fn actor(&self) -> Option<&Actor> {
+        match self {
+            Self::Put { adjustment: Some(adjustment), .. } | Self::Adjust { adjustment, .. } => {
+                adjustment.actor.as_ref()
+            }
+            Self::Refund { refund, .. } | Self::RefundTaxedByLines { refund, .. } => refund.actor.as_ref(),
+            Self::Ship { shipment, .. } => shipment.actor.as_ref(),
+            Self::Correct { request, .. } => request.actor.as_ref(),
+            Self::AddFundsBy { actor, .. } | Self::PayBy { actor, .. } => Some(actor),
+            _ => None,
         }
     }
 
@@ -197,8 +235,8 @@ impl Command {
             _ if self.user() != Some(id) && !self.order().is_some_and(|order| order.may_be_of(id)) => {
                 return None;
             }
-            Self::AddFunds { amount, .. } => format!("add {amount}"),
-            Self::Pay { amount, .. } => format!("pay {amount}"),
+            Self::AddFunds { amount, .. } | Self::AddFundsBy { amount, .. } => format!("add {amount}"),
+            Self::Pay { amount, .. } | Self::PayBy { amount, .. } => format!("pay {amount}"),
             Self::PayOrder { order, amount, .. } => format!("pay {amount} for order {}", order.order),
             Self::Cancel { order, .. } => format!("refund order {}", order.order),
             Self::Charge(it) | Self::Prepare(it) => {
@@ -213,6 +251,7 @@ impl Command {
                 format!("refund {} of order {}", refund.id, order.to_ref())
             }
             Self::Ship { order, shipment } => format!("shipment {} of order {}", shipment.id, order.to_ref()),
+            Self::Correct { order, request } => format!("correct {} of order {}", request.id, order.to_ref()),
             Self::Extend { order, .. } => format!("extend order {}", order.to_ref()),
             Self::Expire(_) | Self::Delivered { .. } | Self::Trim(_) => return None,
             Self::Upgrade | Self::Backfill(_) => return None,

@@ -5,7 +5,7 @@ use super::{Payments, User};
 use crate::ledger::{AccountRecord, Accounts, adjusted_before};
 use kassa_contract::currency::{Amounts, Currency};
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Fingerprint, Ref};
+use kassa_contract::orders::Ref;
 use kassa_contract::request::{Answer, Refusal, UserId};
 use kassa_contract::v1::{Adjusted, Adjustment, V1Answer, WalletAdjustment};
 use kassa_protocols::ids::Incarnation;
@@ -78,7 +78,7 @@ impl Payments {
         mut user: User,
         it: &WalletAdjustment,
     ) -> Result<Adjusted, Refusal> {
-        let request = Fingerprint::of(it);
+        let request = it.fingerprint();
         if let Some(before) = adjusted_before(view, &id.0, &it.id, request)? {
             return Ok(before);
         }

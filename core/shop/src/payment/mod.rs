@@ -11,7 +11,7 @@
 //!
 //! # Layout
 //! - `commands`, `queries` and `records`: what a shard logs, answers and stores.
-//! - `customers`, `purchases`, `holds`, `shipments` and `refunds`: the rules of `/v1`.
+//! - `customers`, `purchases`, `holds`, `shipments`, `refunds` and `corrections`: the rules of `/v1`.
 //! - `orders`, `order_outcome`, `lines`, `wallet` and `claims`: what those rules share.
 //! - `index`: the indexes of orders, and the sums of sales.
 //! - `charge`, `repeats` and `prepared`: a cart's checkout, its retries, and the votes of the blocking commit.
@@ -20,6 +20,7 @@
 mod charge;
 mod claims;
 mod commands;
+mod corrections;
 mod customers;
 mod holds;
 mod import;
@@ -466,8 +467,12 @@ impl Payments {
         let view = &mut *cx.records;
         Ok(match command {
             Command::CreateUser { user } => self.create(view, user),
-            Command::AddFunds { key, user, amount } => self.add_funds(cx, *key, user, *amount).into(),
-            Command::Pay { key, user, amount } => self.pay(cx, *key, user, *amount).into(),
+            Command::AddFunds { key, user, amount } | Command::AddFundsBy { key, user, amount, .. } => {
+                self.add_funds(cx, *key, user, *amount).into()
+            }
+            Command::Pay { key, user, amount } | Command::PayBy { key, user, amount, .. } => {
+                self.pay(cx, *key, user, *amount).into()
+            }
             Command::PayOrder { key, order, amount } => self.pay_order(view, *key, order, *amount)?,
             Command::Cancel { key, order } => self.cancel(view, *key, order)?,
             Command::Charge(charge) => self.charge(view, charge)?,
@@ -505,6 +510,7 @@ impl Payments {
                 self.refund(view, order, refund, TaxRule::ByLines)?
             }
             Command::Ship { order, shipment } => self.ship(view, order, shipment)?,
+            Command::Correct { order, request } => self.correct(view, order, request)?,
             Command::Extend { order, until, now } => self.extend(view, order, *until, *now)?,
             Command::Upgrade => {
                 self.upgrade();
@@ -534,7 +540,10 @@ impl Machine for Payments {
     const WATCHED: Option<u8> = Some(CARTS);
 
     fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {
-        self.run(cx, command).unwrap_or_else(|outcome| outcome)
+        self.ledger.actor = command.actor().cloned();
+        let result = self.run(cx, command);
+        self.ledger.actor = None;
+        result.unwrap_or_else(|outcome| outcome)
     }
 
     fn next_deadline(&self, now: LedgerTime) -> Option<(LedgerTime, Command)> {

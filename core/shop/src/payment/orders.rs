@@ -1,7 +1,7 @@
 //! The orders of `/v1`. An order is one record in its customer's shard, whose log decides everything about it.
 //!
-//! [`super::purchases`] makes an order. [`super::holds`], [`super::shipments`] and [`super::refunds`] make the later
-//! decisions, which reach stock through the outbox. This file saves their results.
+//! [`super::purchases`] makes an order. [`super::holds`], [`super::shipments`], [`super::refunds`] and [`super::corrections`]
+//! make the later decisions, which reach stock through the outbox. This file saves their results.
 
 use super::{Outcome, Payments, User, Users, claims};
 use crate::context::{PAGE_BYTES_MAX, View};
@@ -56,13 +56,28 @@ pub(super) fn existing(view: &mut impl View, order: &Locator) -> Result<OrderRec
     Ok(find(view, order.to_ref()).ok_or(Declined::OrderNotFound)?)
 }
 
-/// The outcome of a declined shipment or refund.
+/// Checks a request's `if_version`. Rules recognize a repeat first, since the first attempt has raised the version.
+pub(super) fn check_version(order: &Order, wanted: Option<u64>) -> Result<(), Declined> {
+    if wanted.is_none_or(|wanted| wanted == order.version) {
+        Ok(())
+    } else {
+        Err(Declined::VersionMismatch(order.version))
+    }
+}
+
+/// The outcome of a request that repeats an earlier decision.
+pub(super) fn repeated(order: &Order) -> Outcome {
+    Outcome::Unchanged(Box::new(order.clone()), None)
+}
+
+/// The outcome of a declined shipment, refund or correction.
 ///
 /// Two refusals tell the client that units may have been shipped already. They become `Unchanged`, an outcome that is
 /// held back until stock has applied the order's shipments. Otherwise the client could count the shelf and set the
-/// stock to that count, and stock would then subtract the shipped units a second time.
+/// stock to that count, and stock would then subtract the shipped units a second time. The same holds for
+/// `ShipmentVoided`, where stock would add the units a second time.
 pub(super) fn declined(order: &Order, why: Declined) -> Outcome {
-    if matches!(why, Declined::NothingToShip(_) | Declined::AlreadyShipped(_)) {
+    if matches!(why, Declined::NothingToShip(_) | Declined::AlreadyShipped(_) | Declined::ShipmentVoided) {
         Outcome::Unchanged(Box::new(order.clone()), Some(why))
     } else {
         why.into()
@@ -132,7 +147,7 @@ impl Payments {
         Outcome::Decided(Box::new(record.order))
     }
 
-    /// Saves an order to which `decision` has been applied, with the ledger entry and any credit to the wallet. Returns
+    /// Saves an order to which `decision` has been applied, with the ledger entry and any change of the wallet. Returns
     /// the sequence number for the decision's deliveries to stock.
     pub(super) fn save_decision(
         &mut self,
@@ -145,6 +160,7 @@ impl Payments {
         let (user, wallet_before) = self.users.read(view, customer);
         let mut user = User::kept(user);
         user.give(decision.currency, decision.credit());
+        user.take(decision.currency, decision.debit()).expect("the rule has checked the balance");
         let change = Change::Decided(Box::new(decision));
         let chain = self.ledger.post_after::<Users>(view, customer, &wallet_before, &user, Some(change));
         self.save_order(view, Ref::of(&before.name), Some(before), after);

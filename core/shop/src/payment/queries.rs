@@ -57,6 +57,10 @@ impl Payments {
             return Read::Done(orders::fetch(view, wanted));
         } else if let LedgerOp::Index { index, after, limit } = op {
             return Read::Done(self.read_index(view, index, *after, *limit));
+        } else if let LedgerOp::IndexBefore { index, before, limit } = op {
+            return Read::Done(self.read_index_backwards(view, index, *before, *limit));
+        } else if let LedgerOp::Voids(midnights) = op {
+            return Read::Done(self.read_voids(view, midnights));
         } else if let LedgerOp::Sales(midnights) = op {
             return Read::Done(self.read_sales(view, midnights));
         } else if let LedgerOp::OrdersOf { customer, from, limit } = op

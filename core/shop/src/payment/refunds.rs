@@ -4,12 +4,12 @@
 
 use super::lines::LineFinder;
 use super::wallet::Income;
-use super::{Outcome, Payments, RuleResult, User, orders};
+use super::{Payments, RuleResult, User, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    Fingerprint, LineName, Locator, Order, OrderState, Payment, REFUNDED_LINES_MAX, REFUNDS_MAX, Refund,
-    RefundRequest, Returned,
+    LineName, Locator, Order, OrderState, Payment, REFUNDED_LINES_MAX, REFUNDS_MAX, Refund, RefundRequest,
+    Returned,
 };
 use kassa_contract::pricing::bad_amount;
 use kassa_contract::request::Refusal;
@@ -34,24 +34,24 @@ impl Payments {
         asked: &RefundRequest,
         rule: TaxRule,
     ) -> RuleResult {
-        let (record, request) = (orders::existing(view, order)?, Fingerprint::of(asked));
+        let (record, request) = (orders::existing(view, order)?, asked.fingerprint());
         let order = &record.order;
         match order.refunds.iter().find(|it| it.id == asked.id) {
-            Some(before) if before.request == request => {
-                return Ok(Outcome::Unchanged(Box::new(record.order), None));
-            }
+            Some(before) if before.request == request => return Ok(orders::repeated(order)),
             Some(_) => return Err(Declined::IdReused.into()),
-            None if order.state != OrderState::Paid => return Err(Declined::NotPaid(order.state).into()),
-            None if asked.unshipped && !order.ship => {
-                let why =
-                    "nothing to cancel: the order was placed without `ship`, so its units left with the sale";
-                return Err(Declined::AlreadyShipped(why.to_owned()).into());
-            }
-            None => {}
+            None => orders::check_version(order, asked.if_version)?,
+        }
+        if order.state != OrderState::Paid {
+            return Err(Declined::NotPaid(order.state).into());
+        }
+        if asked.unshipped && !order.ship {
+            let why =
+                "nothing to cancel: the order was placed without `ship`, so its units left with the sale";
+            return Err(Declined::AlreadyShipped(why.to_owned()).into());
         }
         // An order may have only a limited number of refunds and refunded lines. Cancelling all unshipped units is
-        // allowed even beyond those limits, or the units could never be freed. That adds at most one refund, since it
-        // leaves nothing to cancel.
+        // allowed even beyond those limits, or the units could never be freed. Such a refund leaves nothing to cancel, so it
+        // recurs only after the void of a shipment, and those voids are limited.
         let cancels_rest = asked.unshipped && asked.lines.is_empty();
         let lines_before: usize = order.refunds.iter().map(|refund| refund.lines.len()).sum();
         let is_full =
@@ -62,6 +62,7 @@ impl Payments {
         let lines = if cancels_rest { unshipped_lines(order) } else { named_lines(order, asked) };
         let lines = lines.map_err(|why| orders::declined(order, why))?;
         let (amount, tax) = amount_and_tax(order, &lines, asked, rule)?;
+        check_settlement(order, asked)?;
         let refund = Refund {
             id: asked.id.clone(),
             amount,
@@ -72,6 +73,9 @@ impl Payments {
             tax,
             wallet_part: wallet_part(order, amount, asked.to_wallet),
             unshipped: asked.unshipped,
+            settled: asked.settled,
+            reference: asked.reference.clone(),
+            voided: None,
         };
         let (customer, credit) = (&order.name.customer, (order.currency, order.refunded_to_wallet(&refund)));
         User::kept(self.user(view, customer)).check_room(view, customer, credit, Income::Refund)?;
@@ -83,7 +87,7 @@ impl Payments {
 /// shipped yet, lines without stock, such as postage, are refunded too.
 fn unshipped_lines(order: &Order) -> Result<Vec<(usize, Returned)>, Declined> {
     let rest = order.lines.iter().zip(order.progress()).map(|(line, progress)| {
-        let is_unused_fee = !line.stock && order.shipments.is_empty();
+        let is_unused_fee = !line.stock && order.standing_shipments().next().is_none();
         let quantity =
             if is_unused_fee { line.quantity.saturating_sub(progress.refunded) } else { progress.committed };
         Returned { quantity, restock: line.stock }
@@ -155,6 +159,25 @@ fn amount_and_tax(
     Ok((amount, tax))
 }
 
+/// Checks that a settled refund records an amount which the provider can have given back.
+fn check_settlement(order: &Order, asked: &RefundRequest) -> Result<(), Refusal> {
+    let left = order.left_with_provider();
+    Err(match (asked.settled, asked.amount) {
+        (false, _) if asked.reference.is_some() => {
+            bad_amount("/reference", "only a settled refund has a `reference`")
+        }
+        (true, None) => {
+            bad_amount("/amount", "a settled refund needs the `amount` that the provider gave back")
+        }
+        (true, _) if asked.to_wallet => bad_amount("/to", "a settled refund cannot go to the wallet"),
+        (true, Some(amount)) if amount > left => {
+            let why = format!("cannot settle {amount}: the provider has only {left} left to give back");
+            Declined::RefundExceedsOrder(why).into()
+        }
+        _ => return Ok(()),
+    })
+}
+
 /// The tax of a refund whose request names an amount, but no tax.
 fn default_tax(order: &Order, lines: &[(usize, Returned)], amount: Money, rule: TaxRule) -> Money {
     match rule {
@@ -173,6 +196,5 @@ fn wallet_part(order: &Order, amount: Money, to_wallet: bool) -> Money {
     if order.payment == Some(Payment::Wallet) {
         return Money::ZERO;
     }
-    let paid_back = order.refunds.iter().map(|refund| order.refunded_externally(refund)).sum();
-    if to_wallet { amount } else { amount.saturating_sub(order.external_amount().saturating_sub(paid_back)) }
+    if to_wallet { amount } else { amount.saturating_sub(order.left_with_provider()) }
 }

@@ -14,7 +14,8 @@ use crate::machine::{decode, save};
 use crate::restore::{Restorable, Shape};
 use bytes::Bytes;
 use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp};
-use kassa_contract::orders::{Line, Locator, Order, OrderName, OrderState, Ref, Refund};
+use kassa_contract::level::Level;
+use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};
 use kassa_contract::request::UserId;
 use kassa_contract::v1::Adjusted;
 use kassa_protocols::ids::{Ballot, Module, OpId, ShardNo, TxnId};
@@ -160,17 +161,15 @@ impl Restorable for Payments {
         }
     }
 
-    fn is_extended(key: &[u8], stored: &[u8]) -> bool {
+    fn level_of(key: &[u8], stored: &[u8]) -> Level {
         match key[0] {
-            USERS => !decode_account::<User>(stored).0.balances.is_empty(),
-            ADJUSTMENTS => decode::<Adjusted>(stored).adjustment.is_extended(),
-            orders::ORDERS => {
-                let OrderRecord { order, .. } = decode(stored);
-                order.is_extended()
-                    || order.lines.iter().any(Line::is_extended)
-                    || order.refunds.iter().any(Refund::is_extended)
+            USERS if !decode_account::<User>(stored).0.balances.is_empty() => Level::COMMERCE,
+            ADJUSTMENTS => {
+                let adjusted: Adjusted = decode(stored);
+                adjusted.own_level().max(adjusted.adjustment.own_level())
             }
-            _ => false,
+            orders::ORDERS => decode::<OrderRecord>(stored).order.level(),
+            _ => Level::LEDGER,
         }
     }
 

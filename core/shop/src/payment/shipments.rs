@@ -2,38 +2,37 @@
 //! unit is both shipped and put on sale again.
 
 use super::lines::LineFinder;
-use super::{Outcome, Payments, RuleResult, orders};
+use super::{Payments, RuleResult, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::orders::{
-    Fingerprint, LineName, Locator, Order, OrderState, SHIPMENTS_MAX, SHIPPED_LINES_MAX, Shipment,
-    ShipmentRequest,
+    LineName, Locator, Order, OrderState, SHIPMENTS_MAX, SHIPPED_LINES_MAX, Shipment, ShipmentRequest,
 };
 use kassa_contract::v1::Declined;
 use kassa_protocols::tables::State;
 
 impl Payments {
     pub(super) fn ship(&mut self, view: &mut State, order: &Locator, asked: &ShipmentRequest) -> RuleResult {
-        let (record, request) = (orders::existing(view, order)?, Fingerprint::of(asked));
+        let (record, request) = (orders::existing(view, order)?, asked.fingerprint());
         let order = &record.order;
-        match order.shipments.iter().find(|it| it.id == asked.id) {
-            Some(before) if before.request == request => {
-                return Ok(Outcome::Unchanged(Box::new(record.order), None));
+        if let Some(before) = order.shipments.iter().find(|it| it.id == asked.id) {
+            if before.request != request {
+                return Err(Declined::IdReused.into());
             }
-            Some(_) => return Err(Declined::IdReused.into()),
-            None if order.state != OrderState::Paid => return Err(Declined::NotPaid(order.state).into()),
-            None if !order.ship => {
-                let why =
-                    "nothing to ship: the order was placed without `ship`, so its units left with the sale";
-                return Err(Declined::NothingToShip(why.to_owned()).into());
-            }
-            None => {}
+            check_standing(order, before)?;
+            return Ok(orders::repeated(order));
+        }
+        orders::check_version(order, asked.if_version)?;
+        if order.state != OrderState::Paid {
+            return Err(Declined::NotPaid(order.state).into());
+        }
+        if !order.ship {
+            let why = "nothing to ship: the order was placed without `ship`, so its units left with the sale";
+            return Err(Declined::NothingToShip(why.to_owned()).into());
         }
         // An order may have only a limited number of shipments and shipped lines. Shipping all remaining units is
-        // allowed even beyond those limits, or the units could never leave. That adds at most one shipment, since it
-        // leaves nothing to ship.
-        let lines_before: usize = order.shipments.iter().map(|shipment| shipment.lines.len()).sum();
-        let is_full =
-            order.shipments.len() >= SHIPMENTS_MAX || lines_before + asked.lines.len() > SHIPPED_LINES_MAX;
+        // allowed even beyond those limits, or the units could never leave. Such a shipment leaves nothing to ship, and cannot
+        // be voided. So it recurs only after the void of one of the limited shipments.
+        let is_full = exceeds_limits(&order.shipments, asked.lines.len());
         if is_full && !asked.lines.is_empty() {
             return Err(Declined::TooManyShipments.into());
         }
@@ -46,9 +45,22 @@ impl Payments {
             version: order.version + 1,
             lines: lines.map_err(|why| orders::declined(order, why))?,
             request,
+            voided: None,
+            tracking: None,
         };
         Ok(self.decide(view, &record, OrderEvent::Shipped(shipment)))
     }
+}
+
+/// Whether a shipment with this many lines, after the `earlier` ones, is beyond an order's limits. Voided shipments count.
+pub(super) fn exceeds_limits(earlier: &[Shipment], lines: usize) -> bool {
+    let lines_before: usize = earlier.iter().map(|shipment| shipment.lines.len()).sum();
+    earlier.len() >= SHIPMENTS_MAX || lines_before + lines > SHIPPED_LINES_MAX
+}
+
+/// Refuses a request that takes a voided shipment for real. On a success, the parcel would leave while its units are committed.
+pub(super) fn check_standing(order: &Order, shipment: &Shipment) -> RuleResult<()> {
+    if shipment.voided.is_some() { Err(orders::declined(order, Declined::ShipmentVoided)) } else { Ok(()) }
 }
 
 fn remaining_lines(order: &Order) -> Result<Vec<(usize, u64)>, Declined> {

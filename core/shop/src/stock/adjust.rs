@@ -5,7 +5,6 @@ use crate::context::Context;
 use crate::ledger::{Accounts, Change, adjusted_before};
 use kassa_contract::items::{LOCATIONS_MAX, Listing, StockAccount};
 use kassa_contract::money::Money;
-use kassa_contract::orders::Fingerprint;
 use kassa_contract::pricing::bad_amount;
 use kassa_contract::request::{Answer, ItemId, Refusal};
 use kassa_contract::v1::{Adjusted, Adjustment, Declined, ItemRow, Recount, StockAdjustment, V1Answer};
@@ -84,7 +83,7 @@ impl Stock {
         item: &Item,
         it: &StockAdjustment,
     ) -> Result<Checked, Refusal> {
-        let request = Fingerprint::of(it);
+        let request = it.fingerprint();
         if let Some(before) = adjusted_before(view, &sku.0, &it.id, request)? {
             return Ok(Checked::Repeat(before));
         }
@@ -175,11 +174,11 @@ impl Stock {
     }
 }
 
-/// The item with the row's prices, locations and `for_sale`. Fields that the row lacks stay as they were `before`.
+/// The item with the row's name, prices, locations and `for_sale`. Fields that the row lacks stay as they were `before`.
 fn changed_by(row: &ItemRow, before: Option<Item>) -> Result<Item, Declined> {
     let had_price = before.as_ref().is_some_and(|item| item.price_in(None).is_some());
     let mut item = before.unwrap_or(Item::new(Incarnation(0), Money::ZERO, 0));
-    let Listing { prices, off_sale, mut locations, .. } =
+    let Listing { prices, off_sale, mut locations, name, .. } =
         item.listing.take().map(|it| *it).unwrap_or_default();
     locations.extend(row.locations.iter().cloned());
     if locations.len() > LOCATIONS_MAX {
@@ -190,6 +189,7 @@ fn changed_by(row: &ItemRow, before: Option<Item>) -> Result<Item, Declined> {
         lacks_price: row.keeps_price && !had_price,
         off_sale: row.for_sale.map_or(off_sale, |for_sale| !for_sale),
         locations,
+        name: row.name.clone().unwrap_or(name),
     });
     Ok(Item { price: if row.keeps_price { item.price } else { row.price }, kept: true, ..item })
 }

@@ -8,6 +8,7 @@ use kassa_contract::currency::Currency;
 use kassa_contract::items::StockAccount;
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
 use kassa_contract::money::Money;
+use kassa_contract::orders::Actor;
 use kassa_contract::request::{Answer, ItemId, OrderId, Refusal};
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment};
 use kassa_protocols::ids::{OpId, ShardNo, TxnId};
@@ -115,6 +116,20 @@ pub enum Command {
         txns: Vec<TxnId>,
         watermarks: Vec<TxnId>,
     },
+    /// `Add` with an actor. This variant and the next are logged only from cluster level 4 on.
+    AddBy {
+        key: OpId,
+        item: ItemId,
+        units: u64,
+        actor: Actor,
+    },
+    /// `Subtract` with an actor.
+    SubtractBy {
+        key: OpId,
+        item: ItemId,
+        units: u64,
+        actor: Actor,
+    },
 }
 
 /// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
@@ -175,7 +190,9 @@ impl Command {
     pub fn item(&self) -> Option<&ItemId> {
         match self {
             Self::Create { item, .. } | Self::Add { item, .. } | Self::Subtract { item, .. } => Some(item),
-            Self::Adjust { item, .. } => Some(item),
+            Self::Adjust { item, .. } | Self::AddBy { item, .. } | Self::SubtractBy { item, .. } => {
+                Some(item)
+            }
             Self::Put { row, .. } => Some(&row.sku),
             Self::Reserve { .. } | Self::Lock { .. } | Self::Confirm { .. } | Self::Release { .. } => None,
             Self::Watermark(_) | Self::Load(_) | Self::Find(_) | Self::Nothing => None,
@@ -213,8 +230,8 @@ impl Command {
         Some(match self {
             _ if self.item().is_some_and(|item| item != id) => return None,
             Self::Create { price, .. } => format!("create at {price}"),
-            Self::Add { units, .. } => format!("add {units}"),
-            Self::Subtract { units, .. } => format!("subtract {units}"),
+            Self::Add { units, .. } | Self::AddBy { units, .. } => format!("add {units}"),
+            Self::Subtract { units, .. } | Self::SubtractBy { units, .. } => format!("subtract {units}"),
             Self::Put { row, .. } if row.keeps_price => "change the item".to_owned(),
             Self::Put { row, .. } => format!("set the price to {}", row.price),
             Self::Adjust { adjustment, .. } => format!("adjustment {}", adjustment.id),

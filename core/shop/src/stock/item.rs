@@ -9,7 +9,11 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::Incarnation;
 use serde::{Deserialize, Serialize};
 
-/// One item, or one of its named locations. Its units on hand never exceed [`UNITS_MAX`], so a release cannot overflow.
+/// Only the void of a shipment can take an account above [`UNITS_MAX`], and only up to this many units. Stock cannot refuse a
+/// void, and an order whose units did not come back would later ship those of another order.
+pub(super) const ON_HAND_MAX: u64 = 2 * UNITS_MAX;
+
+/// One item, or one of its named locations. Its units on hand are bounded, so a release cannot overflow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Item {
     pub incarnation: Incarnation,
@@ -26,7 +30,7 @@ pub struct Item {
     /// Units that are paid for, and wait to be shipped.
     #[serde(skip)]
     pub committed: u64,
-    /// The item's prices in named currencies, its locations and its sale status. `None` stands for the defaults, which
+    /// The item's name, its prices in named currencies, its locations and its sale status. `None` stands for the defaults, which
     /// most items and all records of locations have.
     #[serde(skip)]
     pub listing: Option<Box<Listing>>,
@@ -70,7 +74,7 @@ impl Item {
     /// How many units can be added before the item reaches [`UNITS_MAX`]. Held units count towards that limit, because
     /// a release makes them available again and cannot be refused.
     fn room(&self) -> u64 {
-        UNITS_MAX - self.on_hand()
+        UNITS_MAX.saturating_sub(self.on_hand())
     }
 
     pub(super) fn check_room(&self, units: i128) -> Result<(), Refusal> {
@@ -93,9 +97,9 @@ impl Item {
 
     /// Moves units from one state to another, such as from available to held, and returns how many it has moved.
     ///
-    /// That is fewer than `asked` if `from` has too few units, or if the item would exceed [`UNITS_MAX`].
+    /// That is fewer than `asked` if `from` has too few units, or if the item would exceed its bound.
     pub(super) fn shift(&mut self, asked: u64, (from, to): (Pool, Pool)) -> u64 {
-        let room = self.room();
+        let room = if to == Pool::Committed { ON_HAND_MAX - self.on_hand() } else { self.room() };
         let units = asked.min(self.pool(from).map_or(room, |units| *units));
         if let Some(source) = self.pool(from) {
             *source -= units;

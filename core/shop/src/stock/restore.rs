@@ -12,6 +12,7 @@ use crate::restore::{Restorable, Shape};
 use bytes::Bytes;
 use kassa_contract::items::{StockAccount, stock_shard};
 use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp, Unfinished};
+use kassa_contract::level::Level;
 use kassa_contract::orders::{Order, OrderName, UnitsByAccount};
 use kassa_contract::v1::Adjusted;
 use kassa_protocols::ids::{Incarnation, Module, ShardNo};
@@ -104,11 +105,15 @@ impl Restorable for Stock {
         stock_shard(&String::from_utf8_lossy(account), shards)
     }
 
-    fn is_extended(key: &[u8], stored: &[u8]) -> bool {
+    fn level_of(key: &[u8], stored: &[u8]) -> Level {
         match key[0] {
-            ITEMS => decode_account::<Item>(stored).0.extension().is_some(),
-            ADJUSTMENTS => decode::<Adjusted>(stored).is_extended(),
-            _ => false,
+            ITEMS => match decode_account::<Item>(stored).0.extension() {
+                None => Level::LEDGER,
+                Some((_, None)) => Level::COMMERCE,
+                Some((_, Some(listing))) => listing.own_level().max(Level::COMMERCE),
+            },
+            ADJUSTMENTS => decode::<Adjusted>(stored).own_level(),
+            _ => Level::LEDGER,
         }
     }
 

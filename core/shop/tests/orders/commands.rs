@@ -2,14 +2,15 @@
 //!
 //! | command | options |
 //! |---|---|
-//! | `item SKU` | `price=`, `EUR=`, `GBP=`, `for_sale=`, `locations="A B"` |
+//! | `item SKU` | `name=`, `price=`, `EUR=`, `GBP=`, `for_sale=`, `locations="A B"` |
 //! | `add ACCOUNT UNITS`, `count ACCOUNT UNITS` | `from=`, `id=`. An account is `SKU` or `SKU@LOCATION`. |
 //! | `deposit AMOUNT`, `fill ROOM` | `currency=`. `fill` brings the wallet to its bound minus `ROOM`. |
 //! | `buy ORDER LINE…` | `currency=`, `discount=`, `expected_total=`, `tax_included`, `ship`, `hold=SECONDS`, `wallet`, `wallet_amount=`, `replaces=`, `customer=` |
 //! | `reserve ORDER LINE…`, `decide` | The two halves of `buy`. |
 //! | `capture ORDER`, `release ORDER`, `extend ORDER TIME`, `wait_until TIME` | |
-//! | `ship ORDER LINE…` | `id=` |
-//! | `refund ORDER LINE…` | `id=`, `amount=`, `tax=`, `unshipped`, `to_wallet` |
+//! | `ship ORDER LINE…` | `id=`, `reference=`, `if_version=` |
+//! | `refund ORDER LINE…` | `id=`, `amount=`, `tax=`, `unshipped`, `to_wallet`, `settled`, `reference=`, `if_version=` |
+//! | `void_refund ORDER ID`, `void_shipment ORDER ID`, `track ORDER ID REFERENCE` | `if_version=` |
 //!
 //! A line of a purchase is `"QUANTITY ACCOUNT"`, with the options `price=`, `discount=`, `tax=`, `limit=` and `no_stock`. Any
 //! other line is `"QUANTITY SKU"` or `"QUANTITY INDEX"`, in a refund with the option `no_restock`.
@@ -23,7 +24,8 @@ use kassa_contract::currency::{Amounts, Currency};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    LineName, Locator, OrderName, Purchase, PurchaseLine, RefundRequest, Returned, ShipmentRequest, Terms,
+    Correction, CorrectionRequest, LineName, Locator, OrderName, Purchase, PurchaseLine, RefundRequest,
+    Returned, ShipmentRequest, Terms,
 };
 use kassa_contract::request::{ItemId, Refusal};
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, WalletAdjustment};
@@ -115,7 +117,7 @@ impl Shop {
         let (amount, currency) = (money(words.first()).to_units(), words.option("currency").map(currency));
         let delta =
             if fills { i128::MAX - amount - self.wallet().balance(currency).to_units() } else { amount };
-        let adjustment = WalletAdjustment { id: id.into(), delta, currency, reason: String::new() };
+        let adjustment = WalletAdjustment { id: id.into(), delta, currency, ..Default::default() };
         self.ask_payment(&Command::Adjust { user: CUSTOMER.into(), adjustment })?;
         let supply = self.supply.money.entry(currency).or_default();
         *supply = supply.wrapping_add(delta);
@@ -140,6 +142,7 @@ fn item(words: &mut Words) -> ItemRow {
         .filter_map(|code| Some((currency(code), money(words.option(code)?))))
         .collect();
     ItemRow {
+        name: words.option("name"),
         sku: words.first().into(),
         price: price.unwrap_or_default(),
         keeps_price: price.is_none(),
@@ -187,15 +190,16 @@ fn purchase(words: &mut Words) -> Purchase {
 /// A command about an order that exists.
 fn decision(name: &str, id: String, now: LedgerTime, words: &mut Words) -> Command {
     let order = Locator::Name(words.order());
+    let (if_version, reference) = (words.option("if_version").map(parse), words.option("reference"));
     match name {
-        "capture" => Command::Capture { order, reference: None },
+        "capture" => Command::Capture { order, reference },
         "release" => Command::Release(order),
         "extend" => Command::Extend { order, until: words.time(), now },
         "ship" => {
             let lines = words.lines(|quantity, line| (line.line_name(), quantity));
             Command::Ship {
                 order,
-                shipment: ShipmentRequest { id: id.into(), lines, reference: None }.into(),
+                shipment: ShipmentRequest { id: id.into(), lines, reference, if_version, actor: None }.into(),
             }
         }
         "refund" => {
@@ -205,6 +209,10 @@ fn decision(name: &str, id: String, now: LedgerTime, words: &mut Words) -> Comma
                 tax: words.option("tax").map(money),
                 unshipped: words.flag("unshipped"),
                 to_wallet: words.flag("to_wallet"),
+                settled: words.flag("settled"),
+                reference,
+                if_version,
+                actor: None,
                 reason: String::new(),
                 lines: words.lines(|quantity, line| {
                     (line.line_name(), Returned { quantity, restock: !line.flag("no_restock") })
@@ -212,7 +220,19 @@ fn decision(name: &str, id: String, now: LedgerTime, words: &mut Words) -> Comma
             };
             Command::Refund { order, refund: refund.into() }
         }
-        _ => panic!("there is no command `{name}`"),
+        _ => {
+            let (id, reason) = (words.first().into(), "a mistake".to_owned());
+            let correction = match name {
+                "void_refund" => Correction::VoidRefund { reason },
+                "void_shipment" => Correction::VoidShipment { reason },
+                "track" => Correction::Track { reference: words.first() },
+                _ => panic!("there is no command `{name}`"),
+            };
+            Command::Correct {
+                order,
+                request: CorrectionRequest { id, correction, if_version, actor: None }.into(),
+            }
+        }
     }
 }
 

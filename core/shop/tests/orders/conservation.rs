@@ -40,7 +40,11 @@ fn check_money(shop: &mut Shop, orders: &[Order]) {
 /// What the order has cost the wallet, after its refunds. Store credit makes that negative.
 fn spent_from_wallet(order: &Order) -> i128 {
     let [mut refunded, mut tax, mut credited] = [0; 3];
-    for refund in &order.refunds {
+    for refund in order.refunds.iter().filter(|refund| refund.voided.is_none()) {
+        assert!(
+            !refund.settled || order.refunded_to_wallet(refund) == Money::ZERO,
+            "settled money is paid again"
+        );
         refunded += refund.amount.to_units();
         tax += refund.tax.to_units();
         credited += refund.wallet_part.to_units();
@@ -73,9 +77,8 @@ fn check_units(shop: &mut Shop, orders: &[Order]) {
             add(&mut by_ledger, [change.delta(), change.held_delta(), change.committed_delta()]);
             if let Change::Moved { left: left @ 1.., .. } = *change {
                 // Only a return to a full shelf may leave units out, and its entry says how many.
-                assert_eq!(
-                    posting.balance.value(),
-                    i128::from(UNITS_MAX),
+                assert!(
+                    posting.balance.value() >= i128::from(UNITS_MAX),
                     "stock lacks units that payment has moved"
                 );
                 by_orders[0] -= i128::from(left);
@@ -105,8 +108,8 @@ fn effect_of_line(order: &Order, index: usize) -> [i128; 3] {
             restocked += i128::from(units.restock) * i128::from(units.quantity);
         }
     }
-    let parcels =
-        order.shipments.iter().flat_map(|shipment| &shipment.lines).filter(|(line, _)| *line == index);
+    let standing = order.shipments.iter().filter(|shipment| shipment.voided.is_none());
+    let parcels = standing.flat_map(|shipment| &shipment.lines).filter(|(line, _)| *line == index);
     let shipped = if order.ship { parcels.map(|(_, units)| i128::from(*units)).sum() } else { quantity };
     assert!(shipped + cancelled <= quantity, "a unit is both shipped and cancelled");
     assert!(returned <= shipped, "a unit is returned that never left");

@@ -7,13 +7,16 @@
 //! - [`commands`] is the language of the scripts, and [`show`] prints their results.
 //! - [`shop`] connects one payment shard to one stock shard, and [`conservation`] has the checks.
 //! - [`properties`] plays random scripts, and [`refund_tax`] plays the cases that the office shares.
+//! - [`corrections`] and [`staff`] check what scripts do not show: sums, indexes, actors and levels.
 
 mod commands;
 mod conservation;
+mod corrections;
 mod properties;
 mod refund_tax;
 mod shop;
 mod show;
+mod staff;
 
 use commands::play;
 use kassa_contract::ledger::LedgerTime;
@@ -41,7 +44,9 @@ scripts!(
     wallet_part,
     flash_sale,
     locations,
-    bounds
+    bounds,
+    chargebacks,
+    voids
 );
 
 #[test]

@@ -156,6 +156,16 @@ fn play_extreme(shop: &mut Shop, dice: &mut Dice, templates: &[&str], order: usi
     play(shop, &dice.expand(&template));
 }
 
+/// Templates of requests about one order, with so few ids that repeats and corrections find their originals.
+const MISTAKES: &[&str] = &[
+    "ship a id={1|2|3}{| '{1|2} {0|1}'| '1 0' '1 {0|1}'}",
+    "refund a id={1|2|3|4}{ unshipped| '1 {0|1}{| no_restock}'| '1 0' unshipped| '2 0'}{|| to_wallet}",
+    "refund a id={1|2|3|4} amount={1|9|25}{| settled| settled| to_wallet}",
+    "void_refund a {1|2|3|4}",
+    "void_shipment a {1|2|3}",
+    "track a {1|2|3} {x|y}",
+];
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("LONG").is_some() { 1_000 } else { 48 }))]
 
@@ -222,6 +232,23 @@ proptest! {
             }
         }
         play(&mut shop, "fill 0\nfill 0 currency=CLF\nwait_until 9999999");
+    }
+
+    #[test]
+    fn corrections_lose_nothing_and_erase_nothing(mut dice in dice()) {
+        let mut shop = Shop::new();
+        play(&mut shop, "(item mug EUR=5 locations=north)\n(add mug 9)\n(add mug@north 9)\n(deposit 40 currency=EUR)");
+        play(&mut shop, &dice.expand("(buy a '4 mug tax=4' '3 mug@north' currency=EUR ship{| wallet| wallet_amount=15})"));
+        for _ in 0..40 {
+            let (before, template) = (shop.orders().remove(0), dice.pick(MISTAKES));
+            play(&mut shop, &dice.expand(template));
+            let mut after = shop.orders().remove(0);
+            assert_eq!((after.paid_at(), after.is_newly_paid()), (before.paid_at(), after.version == 1));
+            if after != before && !template.contains("id=") {
+                assert!(after.undo_correction());
+                assert_eq!(Order { version: after.version - 1, ..after }, before);
+            }
+        }
     }
 
     /// Otherwise a purchase that is repeated across the upgrade to level 3 would get `id_reused`.

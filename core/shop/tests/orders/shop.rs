@@ -140,15 +140,20 @@ impl Shop {
         }
     }
 
+    pub fn read_payment(&mut self, op: LedgerOp) -> LedgerAnswer {
+        let outcome = self.payment.machine.query(&mut self.payment.state, &payment::Query::Ledger(op));
+        let payment::Outcome::Done(Answer::Ledger(answer)) = outcome else {
+            panic!("unexpected {outcome:?}")
+        };
+        *answer
+    }
+
     pub fn orders(&mut self) -> Vec<Order> {
-        let query = payment::Query::Ledger(LedgerOp::Orders { after: None, limit: u16::MAX });
-        if let payment::Outcome::Done(Answer::Ledger(answer)) =
-            self.payment.machine.query(&mut self.payment.state, &query)
-            && let LedgerAnswer::Orders { orders, next: None } = *answer
-        {
-            return orders;
-        }
-        panic!("the orders do not fit into one page")
+        let answer = self.read_payment(LedgerOp::Orders { after: None, limit: u16::MAX });
+        let LedgerAnswer::Orders { orders, next: None } = answer else {
+            panic!("the orders do not fit into one page")
+        };
+        orders
     }
 
     /// The accounts of all items and locations.
@@ -175,7 +180,7 @@ fn txn_id(n: u64) -> TxnId {
 /// A state machine with its records.
 pub struct Replica<M> {
     pub machine: M,
-    state: State,
+    pub state: State,
 }
 
 impl<M: Sharded> Replica<M> {
@@ -188,7 +193,7 @@ impl<M: Sharded> Replica<M> {
 
     /// Applies a command, and also returns whether any record has changed. The machine is first rebuilt from its records, as
     /// after a restart, so that a rule cannot rely on state that is never saved.
-    fn run(&mut self, command: &M::Command) -> (M::Outcome, bool) {
+    pub fn run(&mut self, command: &M::Command) -> (M::Outcome, bool) {
         self.machine = M::default();
         let (mut saved, before) = (Saved::load(&mut self.machine, &self.state), self.state.scan(&[]));
         let outcome = self.machine.execute(command, &mut self.state);

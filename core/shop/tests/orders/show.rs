@@ -7,13 +7,23 @@ use kassa_contract::orders::{Order, Payment, Refund};
 use kassa_contract::request::Refusal;
 use kassa_contract::v1::Declined;
 
-/// One line for each order, refund, balance and stock account. A command prints the lines that it has changed.
+/// One line for each order, refund, voided or tracked shipment, balance and stock account. A command prints the lines
+/// that it has changed.
 pub fn state(shop: &mut Shop) -> Vec<String> {
     let (mut lines, mut orders, wallet) = (Vec::new(), shop.orders(), shop.wallet());
     orders.sort_by(|a, b| a.name.id.cmp(&b.name.id));
     for order in &orders {
         lines.push(summary(order));
         lines.extend(order.refunds.iter().zip(1..).map(|(it, number)| refund(order, it, number)));
+        for shipment in &order.shipments {
+            let state = if shipment.voided.is_some() {
+                Some("voided")
+            } else {
+                shipment.current_reference().map(String::as_str)
+            };
+            lines
+                .extend(state.map(|state| format!("shipment {} of {}: {state}", shipment.id, order.name.id)));
+        }
     }
     for currency in wallet.balances.keys().copied().map(Some).chain([None]) {
         let balance = wallet.balance(currency);
@@ -34,6 +44,7 @@ pub fn state(shop: &mut Shop) -> Vec<String> {
             pools.iter().filter(|(units, _)| *units > 0).map(|(units, pool)| format!("{units} {pool}")),
         );
         parts.extend(account.listing.prices.iter().map(|(currency, price)| format!("at {price} {currency}")));
+        parts.extend((!account.listing.name.is_empty()).then(|| format!("called {}", account.listing.name)));
         parts.extend(account.listing.off_sale.then(|| "not for sale".to_owned()));
         lines.push(format!("{}: {}", account.id.replace(char::is_control, "@"), parts.join(", ")));
     }
@@ -79,6 +90,9 @@ fn refund(order: &Order, refund: &Refund, number: u32) -> String {
             refund.wallet_part
         ));
     }
+    parts.extend(refund.settled.then(|| "settled".to_owned()));
+    parts.extend(refund.reference.clone());
+    parts.extend(refund.voided.as_ref().map(|_| "voided".to_owned()));
     format!("refund {number} of {}: {}", order.name.id, parts.join(", "))
 }
 

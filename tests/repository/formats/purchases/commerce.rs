@@ -41,7 +41,8 @@ impl Shop {
         let transfer = StockAdjustment { id: "move".into(), units, location, from, ..Default::default() };
         self.stock.apply(stock::Command::Adjust { item: "tea".into(), adjustment: transfer.into() });
         let (delta, reason) = (money("20").to_units(), "birthday".to_owned());
-        let adjustment = WalletAdjustment { id: "gift".into(), delta, reason, currency: Some(EUR) };
+        let adjustment =
+            WalletAdjustment { id: "gift".into(), delta, reason, currency: Some(EUR), actor: None };
         self.payment.apply(Command::Adjust { user: "ann".into(), adjustment });
     }
 
@@ -91,7 +92,7 @@ impl Shop {
     fn ship_and_refund(&mut self, order: &Locator) {
         self.decide(Command::Capture { order: order.clone(), reference: Some("pay_1".to_owned()) });
         let (lines, reference) = (vec![(LineName::Index(0), 1)], Some("parcel_1".to_owned()));
-        let shipment = ShipmentRequest { id: "1".into(), lines, reference }.into();
+        let shipment = ShipmentRequest { id: "1".into(), lines, reference, ..Default::default() }.into();
         self.decide(Command::Ship { order: order.clone(), shipment });
         let one_unit = |id: &str, line, restock| {
             let lines = vec![(LineName::Index(line), Returned { quantity: 1, restock })];

@@ -8,8 +8,10 @@
 //! # Layout
 //! - `by_time` lists all orders, and `by_text` those with an id or a reference.
 //! - `open` lists the holds, and the orders with units to ship.
+//! - `backwards` reads any of these lists from the oldest order on.
 //! - `sales` has the sums.
 
+mod backwards;
 mod by_text;
 mod by_time;
 mod open;
@@ -180,19 +182,46 @@ impl Payments {
         after: SortKey,
         limit: u16,
     ) -> LedgerAnswer {
+        self.page_of_keys(limit, |count| self.keys_after(view, index, after, count))
+    }
+
+    pub(super) fn read_index_backwards(
+        &self,
+        view: &mut impl View,
+        index: &OrderIndex,
+        before: SortKey,
+        limit: u16,
+    ) -> LedgerAnswer {
+        let forwards = |after, count| self.keys_after(view, index, after, count);
+        self.page_of_keys(limit, |count| backwards::list(forwards, before, count))
+    }
+
+    fn keys_after(
+        &self,
+        view: &mut impl View,
+        index: &OrderIndex,
+        after: SortKey,
+        count: usize,
+    ) -> Vec<SortKey> {
+        let Some(indexes) = &self.indexes else { return Vec::new() };
+        match index {
+            OrderIndex::All => indexes.by_time.list(view, after, count),
+            OrderIndex::Open(awaited) => indexes.open.list(view, *awaited, after, count),
+            OrderIndex::Id(id) => by_text::list(view, Field::Id, id.as_str(), after, count),
+            OrderIndex::Reference(it) => by_text::list(view, Field::Reference, it, after, count),
+        }
+    }
+
+    fn page_of_keys(&self, limit: u16, list: impl FnOnce(usize) -> Vec<SortKey>) -> LedgerAnswer {
         let limit = usize::from(limit.clamp(1, KEYS_MAX));
-        let mut keys = match (&self.indexes, index) {
-            (None, _) => Vec::new(),
-            (Some(indexes), OrderIndex::All) => indexes.by_time.list(view, after, limit + 1),
-            (Some(indexes), OrderIndex::Open(awaited)) => indexes.open.list(view, *awaited, after, limit + 1),
-            (Some(_), OrderIndex::Id(id)) => by_text::list(view, Field::Id, id.as_str(), after, limit + 1),
-            (Some(_), OrderIndex::Reference(it)) => {
-                by_text::list(view, Field::Reference, it, after, limit + 1)
-            }
-        };
+        let mut keys = list(limit + 1);
         let has_more = keys.len() > limit;
         keys.truncate(limit);
         LedgerAnswer::Index { keys, has_more, truncated: !self.is_indexed() }
+    }
+
+    pub(super) fn read_voids(&self, view: &impl View, midnights: &[LedgerTime]) -> LedgerAnswer {
+        LedgerAnswer::Sales { days: sales::voids_by_day(view, midnights), truncated: !self.is_indexed() }
     }
 
     pub(super) fn read_sales(&self, view: &impl View, midnights: &[LedgerTime]) -> LedgerAnswer {

@@ -8,6 +8,8 @@
 //!
 //! Records are sorted by node number first and by day second. A report needs the same node numbers for each of its
 //! days, and so reads a few short ranges of keys.
+//!
+//! Voided refunds are summed by the time of the void, in trees of their own. So a void changes no sum of an earlier day.
 
 use super::scan;
 use crate::context::View;
@@ -22,7 +24,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
-const TABLE: u8 = b'y';
+const SALES: u8 = b'y';
+const VOIDS: u8 = b'z';
 const QUARTER_MS: u64 = 15 * 60 * 1_000;
 const QUARTERS_A_DAY: u8 = 96;
 /// Bounds the work of one query. Each tree node has a record for each day and currency.
@@ -54,7 +57,7 @@ pub struct SalesTree {
 }
 
 impl SalesTree {
-    /// Adds to the sums what has happened to an order between `before` and `after`: its payment, and any new refunds.
+    /// Adds to the sums what has happened to an order between `before` and `after`: its payment, and any new refunds and voids.
     pub fn update(&mut self, state: &mut State, before: Option<&Order>, after: &Order) {
         if after.state == OrderState::Paid && before.is_none_or(|before| before.state != OrderState::Paid) {
             let time = after.paid_at().unwrap_or(after.created_at);
@@ -63,6 +66,14 @@ impl SalesTree {
         let counted = before.map_or(0, |it| it.refunds.len());
         for refund in after.refunds.iter().skip(counted) {
             self.count(state, refund.time, after.currency, |sums| sums.add_refund(after, refund));
+        }
+        for (index, refund) in after.refunds.iter().enumerate() {
+            let Some(void) = &refund.voided else { continue };
+            if before.and_then(|it| it.refunds.get(index)).is_none_or(|it| it.voided.is_none()) {
+                store(state, VOIDS, Quarter::of(void.time), after.currency, &|sums| {
+                    sums.add_refund(after, refund)
+                });
+            }
         }
     }
 
@@ -75,11 +86,11 @@ impl SalesTree {
     ) {
         let quarter = Quarter::of(time);
         if quarter < self.open {
-            return store(state, quarter, currency, &add);
+            return store(state, SALES, quarter, currency, &add);
         }
         if quarter > self.open {
             for (currency, closed) in std::mem::take(&mut self.open_sums) {
-                store(state, self.open, currency, &|sums| sums.include(&closed));
+                store(state, SALES, self.open, currency, &|sums| sums.include(&closed));
             }
             self.open = quarter;
         }
@@ -91,10 +102,14 @@ impl SalesTree {
     /// Later days are left out if there is too much to read. The first day is always included, provided that its two
     /// times are successive midnights.
     pub fn days(&self, view: &impl View, midnights: &[LedgerTime]) -> Vec<SalesByCurrency> {
+        self.days_in(SALES, view, midnights)
+    }
+
+    fn days_in(&self, table: u8, view: &impl View, midnights: &[LedgerTime]) -> Vec<SalesByCurrency> {
         let days = midnights.windows(2).map(|pair| (Quarter::of(pair[0]), Quarter::of(pair[1])));
         let is_day = |(start, end): &(Quarter, Quarter)| start <= end && end.day - start.day <= 2;
         let mut days: Vec<_> = days.take_while(is_day).take(REPORT_DAYS_MAX).collect();
-        let nodes = Nodes::read(view, &mut days);
+        let nodes = Nodes::read(view, table, &mut days);
         let sum = |(start, end): (Quarter, Quarter)| {
             let is_open = (start..end).contains(&self.open);
             let mut sums = if is_open { self.open_sums.clone() } else { SalesByCurrency::new() };
@@ -112,12 +127,23 @@ impl SalesTree {
     }
 }
 
+/// Like [`SalesTree::days`], for voided refunds. Voids are rare, so each is stored at once, and no sums are in memory.
+pub fn voids_by_day(view: &impl View, midnights: &[LedgerTime]) -> Vec<SalesByCurrency> {
+    SalesTree::default().days_in(VOIDS, view, midnights)
+}
+
 /// Applies `add` to each stored node of the day's tree whose sum includes this quarter of an hour.
-fn store(state: &mut State, quarter: Quarter, currency: Option<Currency>, add: &dyn Fn(&mut SalesSums)) {
+fn store(
+    state: &mut State,
+    table: u8,
+    quarter: Quarter,
+    currency: Option<Currency>,
+    add: &dyn Fn(&mut SalesSums),
+) {
     let parent = |node: &u8| Some(node + (1 << node.trailing_zeros())).filter(|it| *it <= QUARTERS_A_DAY);
     let code: &[u8] = currency.as_ref().map_or(&[], |currency| &currency.0);
     for node in successors(Some(quarter.number + 1), parent) {
-        let key = key_in(TABLE, &[&[node], &quarter.day.to_be_bytes(), code]);
+        let key = key_in(table, &[&[node], &quarter.day.to_be_bytes(), code]);
         let mut sums: SalesSums = state.record(&key).unwrap_or_default();
         add(&mut sums);
         save(state, &key, &sums);
@@ -137,15 +163,15 @@ struct Nodes(BTreeMap<(u8, u64), Vec<CurrencySums>>);
 impl Nodes {
     /// Reads the tree nodes that are needed to sum `days`. If there are too many records to read, removes days from the
     /// end of `days`.
-    fn read(view: &impl View, days: &mut Vec<(Quarter, Quarter)>) -> Self {
+    fn read(view: &impl View, table: u8, days: &mut Vec<(Quarter, Quarter)>) -> Self {
         let mut nodes = Self(BTreeMap::new());
         let Some(&(first_start, first_end)) = days.first() else { return nodes };
         let counts = days.iter().map(|(_, end)| end.number).chain([first_start.number, QUARTERS_A_DAY]);
         let needed: BTreeSet<u8> = counts.flat_map(nodes_of_first).collect_tree();
         for node in needed {
-            let prefix = [TABLE, node];
+            let prefix = [table, node];
             let day_before = first_start.day.checked_sub(1).map(u64::to_be_bytes);
-            let after = day_before.map(|day| key_in(TABLE, &[&[node], &day, &[u8::MAX]])).unwrap_or_default();
+            let after = day_before.map(|day| key_in(table, &[&[node], &day, &[u8::MAX]])).unwrap_or_default();
             for (read, (key, stored)) in scan(view, &prefix, &after, (days.len() + 2).max(16)).enumerate() {
                 let (day, code) = key[prefix.len()..].split_first_chunk().expect("the key has a day");
                 let day = u64::from_be_bytes(*day);

@@ -1,0 +1,88 @@
+//! Corrections of an order's refunds and shipments. A correction erases nothing: the original keeps its fields, and gains a
+//! [`Void`] or a [`Tracking`].
+
+use super::{Actor, Order, Refund, Shipment};
+use crate::time::LedgerTime;
+use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct CorrectionRequest {
+    /// The id of the refund or shipment to correct.
+    pub id: SmolStr,
+    pub correction: Correction,
+    /// Refuses a new correction unless the order has this version.
+    pub if_version: Option<u64>,
+    pub actor: Option<Actor>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Correction {
+    /// Takes back a refund's money and tax. The refund's units stay as they are.
+    VoidRefund { reason: String },
+    /// The parcel never left, so its units wait to be shipped again.
+    VoidShipment { reason: String },
+    /// Gives a tracking number to a shipment that has none.
+    Track { reference: String },
+}
+
+/// When and why a refund or a shipment was taken back.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Void {
+    pub time: LedgerTime,
+    /// The order's version after the void.
+    pub version: u64,
+    pub reason: String,
+}
+
+/// A tracking number that came after its shipment.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Tracking {
+    pub time: LedgerTime,
+    /// The order's version after the number was added.
+    pub version: u64,
+    pub reference: String,
+}
+
+impl Shipment {
+    /// The tracking number, whether it came with the shipment or later.
+    #[must_use]
+    pub fn current_reference(&self) -> Option<&String> {
+        self.reference.as_ref().or(self.tracking.as_ref().map(|tracking| &tracking.reference))
+    }
+}
+
+impl Order {
+    /// The refunds that are not voided.
+    pub fn standing_refunds(&self) -> impl Iterator<Item = &Refund> {
+        self.refunds.iter().filter(|refund| refund.voided.is_none())
+    }
+
+    /// The shipments that are not voided.
+    pub fn standing_shipments(&self) -> impl Iterator<Item = &Shipment> {
+        self.shipments.iter().filter(|shipment| shipment.voided.is_none())
+    }
+
+    /// The number of voids and late tracking numbers. Each has raised the order's version by 1.
+    #[must_use]
+    pub fn correction_count(&self) -> usize {
+        self.voids().count() + self.shipments.iter().filter(|shipment| shipment.tracking.is_some()).count()
+    }
+
+    pub(super) fn voids(&self) -> impl Iterator<Item = &Void> {
+        let of_refunds = self.refunds.iter().filter_map(|refund| refund.voided.as_ref());
+        of_refunds.chain(self.shipments.iter().filter_map(|shipment| shipment.voided.as_ref()))
+    }
+
+    /// Removes the correction that gave the order its current version, and returns whether there was one. The caller lowers the
+    /// version.
+    pub fn undo_correction(&mut self) -> bool {
+        let version = self.version;
+        let undo_void = |void: &mut Option<Void>| void.take_if(|it| it.version == version).is_some();
+        self.refunds.iter_mut().any(|refund| undo_void(&mut refund.voided))
+            || self.shipments.iter_mut().any(|shipment| {
+                undo_void(&mut shipment.voided)
+                    || shipment.tracking.take_if(|it| it.version == version).is_some()
+            })
+    }
+}

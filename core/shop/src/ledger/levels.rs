@@ -1,0 +1,51 @@
+//! The cluster level that an entry needs.
+
+use super::entry::{Body, Change, Entry};
+use super::moves::MoveKind;
+use super::orders::OrderEvent;
+use kassa_contract::level::Level;
+
+impl Entry {
+    /// The lowest level at which a cluster writes this entry.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        match &self.body {
+            Body::Posting(posting) => posting.own_level().max(of_change(&posting.change)),
+            Body::Batch(_) | Body::Cart(..) | Body::VoidedSale(..) => Level::LEDGER,
+            Body::Fork(_) => Level::FORKS,
+        }
+    }
+}
+
+fn of_change(change: &Change) -> Level {
+    use Change::*;
+    match change {
+        Opened { .. } | Repriced | Cart(..) | Sold(_) => Level::LEDGER,
+        UnitsAdded(_) | UnitsTaken(_) | FundsAdded(_) | FundsTaken(_) => Level::LEDGER,
+        Adjusted(adjustment) => adjustment.own_level(),
+        Placed(order) => order.level(),
+        Decided(decision) => decision.own_level().max(of_event(&decision.event)),
+        Moved { cause, .. } => of_move(&cause.kind),
+        Listed(listing) => listing.own_level().max(Level::COMMERCE),
+        Transferred(_) => Level::COMMERCE,
+    }
+}
+
+fn of_event(event: &OrderEvent) -> Level {
+    use OrderEvent::*;
+    match event {
+        Captured { .. } | Released | Expired => Level::LEDGER,
+        Refunded(refund) => refund.own_level(),
+        Extended(_) | Replaced { .. } | Shipped(_) => Level::COMMERCE,
+        RefundVoided(_) | ShipmentVoided(_) | ShipmentTracked(_) => Level::CORRECTIONS,
+    }
+}
+
+const fn of_move(kind: &MoveKind) -> Level {
+    use MoveKind::*;
+    match kind {
+        Sell | Hold | Capture | Release | Restock(_) => Level::LEDGER,
+        Commit | CommitHeld | Inherit | Ship(_) | Cancel(_) | WriteOff(_) => Level::COMMERCE,
+        Unship(_) => Level::CORRECTIONS,
+    }
+}

@@ -1,104 +1,14 @@
 // The back office, behind the nginx of `kassa up`. Each test uses its own items and customers.
 
 import assert from "node:assert/strict";
-import { after, afterEach, before, beforeEach, test } from "node:test";
+import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { looksRight, openShop, press, shows } from "./shop.js";
+import {
+  act, confirm, hasNoWarning, loseAnswers, OFFICE, open, page, PORT, prepare, recorded, review, sell, SHOP, shop, signIn, useOffice, v1, warns, ZONE,
+} from "./office.js";
+import { looksRight, press, shows } from "./shop.js";
 
-const PORT = Number(process.env.PORT ?? 9380);
-const SHOP = `http://127.0.0.1:${PORT - 100}`;
-const OFFICE = `${SHOP}/office`;
-const WRITES = /\/v1\/.+\//;
-/** A zone in which it is about noon, so that no test runs across midnight. */
-const ZONE = `Etc/GMT${(new Date().getUTCHours() - 12).toLocaleString("en", { signDisplay: "always" })}`;
-let shop, page;
-
-before(async () => {
-  shop = await openShop(PORT, ["shop", "view", "operate"], { KASSA_CLUSTER_SHARDS: "3" });
-  page = await shop.visit(OFFICE, SHOP, { timezoneId: ZONE });
-  await signIn(page, shop.tokens.shop);
-  await shows(page, "h1", "Today");
-});
-after(() => shop.close());
-beforeEach(() => page.setViewportSize({ width: 1280, height: 900 }));
-afterEach(() => page.unrouteAll({ behavior: "ignoreErrors" }));
-
-/** Calls /v1 as a shop's program does: the same request is sent until its outcome is known. */
-async function v1(path, body, method = body ? "PUT" : "GET") {
-  const headers = { Authorization: `Bearer ${shop.tokens.shop}`, "Content-Type": "application/json", "Idempotency-Key": crypto.randomUUID() };
-  for (; ; await pause(100)) {
-    const response = await fetch(`${SHOP}/v1/${path}`, { method, headers, body: JSON.stringify(body) });
-    const json = await response.json();
-    if (response.ok) return json;
-    assert.ok([429, 503, 504].includes(response.status), `${path}: ${json.detail}`);
-  }
-}
-
-/** Creates an item with 20 units, and an order of 6 with postage. Item, customer and order are all called `name`. */
-async function sell(name, terms = { reference: `pi_${name}` }) {
-  const id = encodeURIComponent(name);
-  await v1(`items/${id}`, { prices: { EUR: "10", USD: "11", JPY: "1500", IQD: "13000" }, locations: ["Leeds"] });
-  await v1(`items/${id}/adjustments/first`, { delta: 20, reason: name });
-  const lines = [{ sku: name, quantity: 6, tax: "11" }, { sku: "postage", quantity: 1, unit_price: "5", stock: false }];
-  const { ref } = await v1(`customers/${id}/orders/${id}`, { currency: "EUR", lines, discount: "1", payment: "external", ship: true, ...terms });
-  return { ref, order: `orders/${ref}`, item: `items/${id}`, customer: `customers/${id}` };
-}
-
-async function signIn(tab, token) {
-  await tab.getByLabel("Token").fill(token);
-  await press(tab, "Sign in");
-}
-
-const loaded = (tab = page) => tab.locator("#view:has(h1[tabindex]):not(:has(.loading))").waitFor();
-
-async function open(path, tab = page) {
-  await tab.evaluate((hash) => {
-    history.pushState(null, "", hash);
-    dispatchEvent(new Event("hashchange"));
-  }, `#/${path}`);
-  await loaded(tab);
-}
-
-/** Fills in the open form by the beginnings of its labels. An array is a choice. */
-async function review(fields) {
-  for (const [label, value] of Object.entries(fields)) {
-    const control = page.locator("dialog").getByLabel(new RegExp(`^${label}`));
-    await (Array.isArray(value) ? control.selectOption(value) : value === false ? control.uncheck() : control.fill(value));
-  }
-  await press(page, "Review");
-}
-
-async function prepare(action, fields, question) {
-  await press(page, action);
-  if (fields) await review(fields);
-  await shows(page, "#dialog-title", question);
-}
-
-const warns = (text) => shows(page, "dialog .warn", text);
-
-async function hasNoWarning() {
-  assert.deepEqual(await page.locator("dialog .warn").allTextContents(), []);
-}
-
-const recorded = () => shows(page, "#notice", /./);
-
-async function act(...steps) {
-  await prepare(...steps);
-  await confirm();
-}
-
-async function confirm() {
-  await press(page, "Confirm");
-  await recorded();
-}
-
-/** Lets the page's writes reach kassa, and then answers 504 if `isLost` says so. */
-const loseAnswers = (isLost, meanwhile) =>
-  page.route(WRITES, async (route) => {
-    if (route.request().method() === "GET" || !isLost(route.request().headers()["idempotency-key"])) return route.fallback();
-    await Promise.all([route.fetch({ timeout: 0 }), meanwhile?.()]);
-    await route.fulfill({ status: 504, json: { code: "outcome_unknown", detail: "the outcome is unknown" } });
-  });
+useOffice(["shop", "view", "operate"]);
 
 async function doEveryAction(name, act) {
   const [{ order, item, customer }, units] = [await sell(name), `Units of ${name}`];
@@ -342,7 +252,7 @@ test("a refund records the amount that was confirmed, although the order changes
   const overtake = (route) => v1(`${order}/refunds/overtaking`, { amount: "1", reason: "a colleague" }).then(() => route.fallback());
   await page.route("**/refunds/*", overtake);
   await press(page, "Confirm");
-  await shows(page, "dialog", "Nothing was recorded.");
+  await shows(page, "dialog", "Refunded: €1.00.");
   assert.equal((await v1(order)).refunded, "11");
 });
 
@@ -402,6 +312,17 @@ test("a new price survives a change of stock, and overwrites no other price", as
   assert.deepEqual((await v1(item)).prices, { EUR: "9", USD: "20" });
 });
 
+test("an item's name is changed, and removed", async () => {
+  const { item, order } = await sell("named");
+  for (const [name, question, line] of [["Red mug", "Call named “Red mug”?", /^Red mugnamed/], ["", "Remove the name", /^named6/]]) {
+    await open(item);
+    await act("Change name", { Name: name }, question);
+    assert.equal((await v1(item)).name, name || null);
+    await open(order);
+    await shows(page, "#view td", line);
+  }
+});
+
 test("a hold is cancelled by keyboard, and its history has the viewer's times", async () => {
   const { order } = await sell("hold", { hold_seconds: 3600 });
   await v1(`${order}/extend`, { expires_at: new Date(Date.now() + 7_200_000) }, "POST");
@@ -415,10 +336,11 @@ test("a hold is cancelled by keyboard, and its history has the viewer's times", 
 });
 
 test("one field finds an order by any of its names, and lists have filters and pages", async () => {
-  const { ref } = await sell("needle");
+  const [{ ref }] = await Promise.all([sell("needle"), sell("#1001")]);
   const lines = [{ sku: "fee", quantity: 1, unit_price: "1", stock: false }];
   await v1("orders", { orders: Array.from({ length: 26 }, (_, n) => ({ customer: "hay", id: `hay-${n}`, lines, payment: "external" })) }, "POST");
   const searches = [["hay-7", /this number.*hay-7/], ["pi_needle", /this payment reference.*needle/], [ref, /this ref.*needle/],
+    [" # hay-8 ", /this number.*hay-8/], ["hay - 9", /this number.*hay-9/], ["#1001", /this number.*#1001/],
     ["needle", "Open the item"], ["x".repeat(300), "Nothing found"], ["hay", "Orders of customer hay"]];
   for (const [text, result] of searches) {
     await page.getByRole("searchbox").fill(text);
@@ -439,8 +361,12 @@ test("one field finds an order by any of its names, and lists have filters and p
 
 test("hostile text stays text, and each view passes axe on a desk and on a phone", async () => {
   const name = `<img src=x onerror=alert(1)>"/%2F?#&\u202e${"W".repeat(60)}`;
-  const { order, item, customer } = await sell(name, { reference: name, metadata: { "<img>": name } });
-  const views = { today: "", orders: "orders", search: `orders?q=${encodeURIComponent(name)}`, item, customer, order };
+  const { ref, order, item, customer } = await sell(name, { reference: name, metadata: { "<img>": name } });
+  await v1(item, { name });
+  // Today shows only the oldest parcels.
+  for (const older of (await v1("orders?fulfilment=open")).data) if (older.ref !== ref) await v1(`orders/${older.ref}/shipments/rest`, {});
+  const lists = { today: "", orders: "orders", parcels: "orders?show=pack", items: "items" };
+  const views = { ...lists, search: `orders?q=${encodeURIComponent(name)}`, slip: `slips/${ref}`, item, customer, order };
   for (const [width, colorScheme] of [[1280, "light"], [390, "dark"]]) {
     await page.setViewportSize({ width, height: 900 });
     await page.emulateMedia({ colorScheme });
@@ -461,6 +387,7 @@ test("hostile text stays text, and each view passes axe on a desk and on a phone
 
 test("a token with the right view only looks, and no token is in a cookie", async () => {
   const { order, item, customer } = await sell("view");
+  await v1(`${order}/shipments/part`, { lines: [{ line: 0, quantity: 1 }] });
   const tab = await shop.visit(`${OFFICE}#/${order}`, SHOP);
   for (const [token, refusal] of [["wrong", "This token is unknown"], [shop.tokens.operate, "lacks the right view"]]) {
     await signIn(tab, token);
@@ -472,7 +399,7 @@ test("a token with the right view only looks, and no token is in a cookie", asyn
   for (const path of [order, item, customer]) {
     await open(path, tab);
     await shows(tab, "#view-only", "View only");
-    assert.equal(await tab.locator("#view .heading button").count(), 0);
+    assert.equal(await tab.locator("#view button").count(), 0);
   }
   await press(tab, "Sign out");
   await shows(tab, "h1", "Sign in");

@@ -45,6 +45,26 @@ async function enter(order, { lines, amount = "", tax = "", unshipped }) {
   return shown.slice(1);
 }
 
+test("at level 3, parcels are packed newest first, and nothing of level 4 is offered", async () => {
+  const terms = { lines: [{ sku: "taxed", quantity: 1 }], payment: "external", ship: true };
+  for (const id of ["older", "newer"]) await v1(`customers/taxed/orders/${id}`, terms);
+  // A pod of release 0.3.0 answers like this.
+  await page.route("**/office/settings", (route) => route.fulfill({ status: 404 }), { times: 1 });
+  await page.goto(`${POD}/office#/orders?show=pack`);
+  await page.locator("tbody a").first().click();
+  await page.getByRole("link", { name: "Packing slip" }).click();
+  await shows(page, "h1", "Packing slip for order newer");
+  for (const button of ["Ship", "Review", "Confirm"]) await press(page, button);
+  await page.getByRole("link", { name: "Next parcel" }).click();
+  await shows(page, "h1", "Order older");
+  for (const button of ["Ship", "Review", "Confirm"]) await press(page, button);
+  await shows(page, ".history", "Shipped 1 unit");
+  assert.deepEqual(await page.locator("#view button").allTextContents(), ["Refund"]);
+  await page.locator("#view tbody a").click();
+  await shows(page, "tbody", "Opening stock");
+  assert.deepEqual(await page.locator("#view :is(button, h2)").allTextContents(), ["Receive", "Count", "Change price", "Take off sale", "Stock", "Statement"]);
+});
+
 // The office names the tax in its request, so the wrong defaults of level 3 never apply.
 for (const level of [3, 4]) {
   test(`at level ${level}, the office suggests the tax of each shared case, and kassa records what was shown`, async () => {
@@ -64,3 +84,5 @@ for (const level of [3, 4]) {
     }
   });
 }
+
+test("a page that was open during the upgrade offers corrections", () => page.getByRole("button", { name: "Void refund" }).first().waitFor());

@@ -11,7 +11,9 @@ import axe from "axe-core";
 import { chromium } from "playwright-core";
 
 const KASSA = resolve(process.env.KASSA ?? "../../target/release/kassa");
-const CHROMIUM = process.env.CHROMIUM ?? execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
+/** The headless shell is Chromium without its user interface, which takes seconds to build for each new window. */
+const FIND_CHROMIUM = "command -v chromium-headless-shell || command -v chromium";
+const CHROMIUM = process.env.CHROMIUM ?? execFileSync("sh", ["-c", FIND_CHROMIUM], { encoding: "utf8" }).trim();
 /** What has not happened by then never will. */
 const PATIENCE_MS = 60_000;
 
@@ -19,17 +21,17 @@ const PATIENCE_MS = 60_000;
  * Starts `kassa up`. With `rights`, it asks for tokens, and there is one for each. `settings` are variables.
  * With an `archive` of tests/released, the cluster has that release's data and level.
  */
-export async function openShop(port, rights = [], settings = {}, archive = null) {
+export async function openShop(port, rights = [], settings = {}, archive = null, flags = []) {
   const cwd = mkdtempSync(join(tmpdir(), "kassa-console-"));
   if (archive) {
     execFileSync("tar", ["-xzf", resolve("../../tests/released", archive)], { cwd });
     renameSync(join(cwd, "data"), join(cwd, "kassa-data"));
   }
   const run = (...args) => execFileSync(KASSA, args, { cwd, encoding: "utf8", stdio: "pipe" }).trim();
-  const token = (right) => run("token", "new", "--right", right);
+  const token = (right) => run("token", "new", "--right", right, "--name", `${right}-1`);
   const tokens = Object.fromEntries(rights.map((right) => [right, token(right)]));
   const env = { ...process.env, ...settings, ...(rights.length ? { KASSA_API_TOKENS: "tokens" } : {}) };
-  const up = spawn(KASSA, ["up", "--http-port", port, ...(archive ? ["--config", "kassa.toml"] : [])], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
+  const up = spawn(KASSA, ["up", "--http-port", port, ...flags, ...(archive ? ["--config", "kassa.toml"] : [])], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
   process.on("exit", () => up.kill());
   let url;
   for await (const line of createInterface(up.stdout)) if ((url = line.match(/console +(\S+)/)?.[1])) break;
@@ -41,13 +43,14 @@ export async function openShop(port, rights = [], settings = {}, archive = null)
     tokens,
     run,
     data: join(cwd, "kassa-data"),
-    /** The page may ask only for addresses that begin with `within`. */
+    /** The page, and any tab beside it, may ask only for addresses that begin with `within`. */
     async visit(at = url, within = at, options = {}) {
-      const page = await browser.newPage({ viewport: { width: 1280, height: 900 }, ...options });
-      page.setDefaultTimeout(PATIENCE_MS);
-      page.on("pageerror", (error) => wrong.push(error.message));
-      page.on("console", (message) => message.text().includes("Content Security Policy") && wrong.push(message.text()));
-      page.on("request", (request) => (!request.url().startsWith(within) || request.url().includes("kassa_")) && wrong.push(request.url()));
+      const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, ...options });
+      context.setDefaultTimeout(PATIENCE_MS);
+      context.on("weberror", (event) => wrong.push(event.error().message));
+      context.on("console", (message) => message.text().includes("Content Security Policy") && wrong.push(message.text()));
+      context.on("request", (request) => (!request.url().startsWith(within) || request.url().includes("kassa_")) && wrong.push(request.url()));
+      const page = await context.newPage();
       await page.goto(at);
       return page;
     },
@@ -70,8 +73,9 @@ export const press = (page, name) => page.getByRole("button", { name, exact: tru
 /** Asks axe, and leaves a picture in screenshots/ for people. */
 export async function looksRight(page, name) {
   await page.screenshot({ path: `screenshots/${name}.png`, fullPage: true });
-  await page.evaluate(axe.source);
-  const { violations } = await page.evaluate(() => axe.run());
+  if (await page.evaluate(() => !window.axe)) await page.evaluate(axe.source);
+  // All rules run. Describing and copying the elements that pass would take most of the time.
+  const violations = await page.evaluate(async () => (await axe.run({ resultTypes: ["violations"] })).violations);
   assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`), [], name);
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} fits its window`);
 }

@@ -127,7 +127,7 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let cluster =
         operator::start(listener, sources, setup).context("the operators' port cannot be served")?;
     let (close, closed) = oneshot::channel::<()>();
-    let front = Front::with_routes(shop, moved_routes.merge(office::routes()));
+    let front = Front::with_routes(shop, moved_routes.merge(office::routes(&config, handle.clone())));
     let clients = port::spawn_shops(http, front, limits.api.clone(), closed);
     let start = Start { config, limits, handle: handle.clone(), inbox, fabric, network, faults };
     let running = tokio::select! {

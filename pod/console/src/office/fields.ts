@@ -4,7 +4,7 @@ import { make } from "../dom";
 import { type Currency, currencyName } from "./amounts";
 import type { Child } from "./widgets";
 
-/** kassa's limit for a reason or a reference. */
+/** kassa's limit for a reason, a reference or a name. */
 const NOTE_BYTES_MAX = 256;
 
 export function form(className: string, submit: () => void, ...children: Child[]) {
@@ -21,7 +21,7 @@ export const quantityInput = (least: number) => input({ type: "number", inputMod
 
 export const amountInput = (required: boolean) => input({ inputMode: "decimal", required });
 
-export const noteInput = (required = false) => input({ maxLength: NOTE_BYTES_MAX, required });
+export const noteInput = (required = false) => input({ maxLength: NOTE_BYTES_MAX, ...(required && { required, pattern: ".*\\S.*", title: "Spaces alone are not enough" }) });
 
 export const select = (options: [value: string, text: string][]) =>
   make("select", "", ...options.map(([value, text]) => Object.assign(make("option", "", text), { value })));

@@ -3,35 +3,45 @@
 import { Refused } from "kassa-client";
 import { byId, onSubmit, say } from "../dom";
 import { resumeWrite } from "./actions/dialog";
-import { explain, hasToken, isAboutToken, learnRights, mayWrite, setToken } from "./api";
+import { explain, isAboutToken } from "./api";
 import { ZONE } from "./dates";
+import { hasRight, learnRights } from "./rights";
+import { learnSettings } from "./settings";
+import { currentToken, forgetToken, shareToken } from "./token";
 import { customerView } from "./views/customer";
 import { itemView } from "./views/item";
+import { itemsView } from "./views/items";
+import { nextParcelAddress } from "./views/next-parcel";
 import { orderView } from "./views/order";
 import { ordersView } from "./views/orders";
 import { searchView } from "./views/search";
 import { signInView } from "./views/sign-in";
+import { slipView } from "./views/slip";
 import { todayView } from "./views/today";
 import { empty, failure, go, heading, loading, refresh, signOut } from "./widgets";
 
 const view = byId("view");
 const query = byId<HTMLInputElement>("query");
 
-async function load(section: string, encodedId: string, parameters: URLSearchParams): Promise<Node[]> {
-  await learnRights();
+/** Gives the content of a view, or the address to which the view leads on. */
+async function load(section: string, encodedId: string, parameters: URLSearchParams): Promise<Node[] | string> {
+  await Promise.all([learnRights(), learnSettings()]);
   const [id, text] = [decodeURIComponent(encodedId), parameters.get("q")];
   if (section === "") return todayView(parameters);
   if (section === "orders" && id) return orderView(id);
   if (section === "orders") return text ? searchView(text) : ordersView(parameters);
+  if (section === "slips" && id) return slipView(id, parameters.get("shipment"));
+  if (section === "parcel-after" && id) return nextParcelAddress(id);
   if (section === "items" && id) return itemView(id, parameters.get("location") ?? "");
+  if (section === "items") return itemsView(parameters.get("cursor"));
   if (section === "customers" && id) return customerView(id);
   return [heading("Not found"), empty("The office has no page with this address.")];
 }
 
 function errorView(error: Error): Node[] {
   if (isAboutToken(error)) {
-    const refusal = hasToken() ? explain(error) : "";
-    setToken(null);
+    const refusal = currentToken() ? explain(error) : "";
+    forgetToken();
     return signInView(refusal);
   }
   if (error instanceof Refused && error.code.endsWith("_not_found")) return [heading("Not found"), empty(explain(error))];
@@ -41,20 +51,21 @@ function errorView(error: Error): Node[] {
 async function render() {
   const [, section = "", id = "", search] = location.hash.match(/^#\/?([^/?]*)\/?([^?]*)(.*)/) ?? [];
   const parameters = new URLSearchParams(search);
-  byId("to-today").ariaCurrent = section === "" ? "page" : null;
-  byId("to-orders").ariaCurrent = section === "orders" ? "page" : null;
+  for (const tab of document.querySelectorAll<HTMLAnchorElement>("header nav a")) tab.ariaCurrent = tab.hash === `#/${section}` ? "page" : null;
   query.value = parameters.get("q") ?? "";
   const placeholder = loading();
   view.replaceChildren(placeholder);
   const content = await load(section, id, parameters).catch((error: Error) => error);
   // The user may have gone on to another view meanwhile.
   if (!placeholder.isConnected) return;
+  if (typeof content === "string") return location.replace(content);
   view.replaceChildren(...(Array.isArray(content) ? content : errorView(content)));
-  byId("sign-out").hidden = !hasToken();
-  byId("view-only").hidden = mayWrite() || !Array.isArray(content);
+  byId("sign-out").hidden = !currentToken();
+  say(byId("view-only"), hasRight("warehouse") ? "Warehouse" : "View only");
+  byId("view-only").hidden = hasRight("shop") || !Array.isArray(content);
   const title = view.querySelector("h1")!;
   document.title = `${title.textContent} · kassa office`;
-  if (document.activeElement !== query) title.focus({ preventScroll: true });
+  if (document.activeElement !== query) (byId("notice").querySelector("a") ?? title).focus({ preventScroll: true });
 }
 
 addEventListener("refresh", render);
@@ -69,5 +80,6 @@ onSubmit("search", () => {
 });
 byId("sign-out").onclick = signOut;
 say(byId("zone"), `Times are in your time zone, ${ZONE}.`);
+shareToken(render);
 render();
 resumeWrite();

@@ -4,8 +4,11 @@
 // The office sends the amount and the tax that it has shown, so kassa records exactly those or refuses the refund. The office
 // therefore suggests the tax of cluster level 4 also at level 3, whose own default can be more than the amount.
 
-import type { Order, OrderLine, RefundedLine } from "kassa-client";
+import type { Order, OrderLine, Refund, RefundedLine } from "kassa-client";
 import { coin, decimal, exact, max, min, sum } from "./amounts";
+
+/** The id of a refund that pays voided money again ends in this mark and the index of the voided refund. */
+export const AGAIN = "-again-";
 
 /** Some units of the order's line with this index. */
 export type LineUnits = Pick<RefundedLine, "line" | "quantity">;
@@ -65,13 +68,20 @@ function taxRatio(order: Order, units: LineUnits[]): [tax: bigint, value: bigint
 
 /** The money that was refunded without units, or beyond the value of the refunded units. */
 export function refundedByAmount(order: Order) {
-  const withoutUnits = sum(order.refunds.filter((refund) => !refund.lines.length).map((refund) => exact(refund.amount)));
+  const withoutUnits = sum(order.refunds.filter(({ id, lines }) => !lines.length && !id.includes(AGAIN)).map((refund) => exact(refund.amount)));
   return max(withoutUnits, exact(order.refunded) - sum(order.lines.map((line) => upTo(order, line, "total", line.refunded))));
 }
 
+/** The part of a refund that the provider has given back, or has to. */
+export const providerPart = (refund: Refund) => exact(refund.amount) - exact(refund.wallet_amount);
+
+const withProvider = (order: Order) => exact(order.external_amount) - sum(order.refunds.map(providerPart));
+
+/** The most that can be recorded as given back by the provider. */
+export const settleable = (order: Order) => min(amountLeft(order), withProvider(order));
+
 /** The provider pays back first, up to what it has taken. The wallet gets the rest. */
 export function splitRefund(order: Order, amount: bigint, toWallet: boolean): Split {
-  const withProvider = exact(order.external_amount) - sum(order.refunds.map((refund) => exact(refund.external_amount)));
-  const external = toWallet ? 0n : min(amount, withProvider);
+  const external = toWallet ? 0n : min(amount, withProvider(order));
   return { external_amount: decimal(external), wallet_amount: decimal(amount - external) };
 }

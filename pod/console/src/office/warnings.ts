@@ -1,6 +1,6 @@
 // Warnings about values that kassa accepts, but that are probably mistakes. Each function gives a text, or `false` if all is well.
 
-import type { Item } from "kassa-client";
+import type { Item, Order } from "kassa-client";
 import { count } from "../dom";
 import { coin, type Currency, currencyName, decimal, exact, money } from "./amounts";
 import { locationName, locationsOf, pricesOf, totalUnits } from "./wording";
@@ -15,6 +15,9 @@ const PRICE_FACTOR = 10n;
 export const scannedUnits = ({ sku }: Item, { value, valueAsNumber }: HTMLInputElement) =>
   (value.length >= BARCODE_DIGITS_MIN || value === sku || valueAsNumber >= 10 ** BARCODE_DIGITS_MIN) &&
   `${value} looks like a scanned barcode. Do you really mean ${count(valueAsNumber)} units?`;
+
+export const scannedSku = (order: Order, trackingNumber?: string) =>
+  order.lines.some((line) => line.sku === trackingNumber) && `${trackingNumber} is the SKU of an item. Check the tracking number.`;
 
 export const scannedAmount = (typed: string) => AMOUNT_BARCODE.test(typed) && `${typed.trim()} looks like a scanned barcode. Check the amount.`;
 

@@ -3,7 +3,8 @@
 import type { List as Source, Page } from "kassa-client";
 import { queryString } from "kassa-client/transport";
 import { make } from "../dom";
-import { explain, isAboutToken, PAGING, setToken } from "./api";
+import { explain, isAboutToken, PAGING } from "./api";
+import { signOutAllTabs } from "./token";
 
 export type Child = Node | string;
 export type Tone = "" | "good" | "busy" | "warn" | "bad";
@@ -26,12 +27,16 @@ export function go(path: string, query?: Query) {
 
 export const link = (text: string, path: string, query?: Query) => Object.assign(make("a", "", text), { href: address(path, query) });
 
+export const buttonLink = (text: string, path: string) => Object.assign(link(text, path), { className: "button" });
+
 export const button = (text: string, onclick: (event: MouseEvent) => unknown, className = "") =>
   Object.assign(make("button", className, text), { type: "button", onclick });
 
 export const badge = (text: string, tone: Tone = "") => make("span", `badge ${tone}`, text);
 
 export const muted = (...children: Child[]) => make("p", "muted", ...children);
+
+export const paragraphs = (texts: string[]) => texts.map((text) => make("p", "", text));
 
 export const empty = (text: string) => make("p", "empty", text);
 
@@ -88,7 +93,7 @@ export function failure(error: Error, tryAgain: () => void) {
 }
 
 export function signOut() {
-  setToken(null);
+  signOutAllTabs();
   refresh();
 }
 
@@ -106,12 +111,18 @@ export function deferred(load: () => Promise<Child[]>) {
 export interface List<T> {
   source(paging: { cursor?: string | null; limit: number }): Source<T>;
   pageSize: number;
+  /** Loads what the columns need besides the rows. */
+  prepare?(rows: T[]): Promise<void>;
   columns: Column<T>[];
   ifEmpty: string;
   ifTruncated?: string;
 }
 
-export const readPage = <T>(list: List<T>, cursor?: string | null) => list.source({ cursor, limit: list.pageSize }).page(PAGING);
+export async function readPage<T>(list: List<T>, cursor?: string | null) {
+  const page = await list.source({ cursor, limit: list.pageSize }).page(PAGING);
+  await list.prepare?.(page.data);
+  return page;
+}
 
 export const showPage = <T>(list: List<T>, page: Page<T>) =>
   present<Child>(

@@ -3,6 +3,7 @@
 import type { Customer, Item, Location, Order } from "kassa-client";
 import { count } from "../dom";
 import type { Currency } from "./amounts";
+import { itemName } from "./names";
 import type { LineUnits } from "./pricing";
 
 const LINES_NAMED_MAX = 8;
@@ -13,11 +14,16 @@ export const totalQuantity = (lines: LineUnits[]) => lines.reduce((units, line) 
 
 export const unitCount = (lines: LineUnits[]) => plural(totalQuantity(lines), "unit");
 
-/** Such as "2 × MUG-1, 1 × postage". */
-export function listUnits(order: Order, lines: LineUnits[]) {
-  const named = lines.slice(0, LINES_NAMED_MAX).map(({ line, quantity }) => `${count(quantity)}\u00a0×\u00a0${order.lines[line]!.sku}`).join(", ");
-  return lines.length > LINES_NAMED_MAX ? `${named} and ${plural(lines.length - LINES_NAMED_MAX, "more line")}` : named;
+/** A text for each of the first lines, such as "2 × Red mug (MUG-1)", and one for the rest. */
+export function describeUnits(order: Order, lines: LineUnits[], most = LINES_NAMED_MAX) {
+  const named = lines.slice(0, most).map(({ line, quantity }) => `${count(quantity)}\u00a0×\u00a0${itemName(order.lines[line]!)}`);
+  return lines.length > most ? [...named, `and ${plural(lines.length - most, "more line")}`] : named;
 }
+
+export const listUnits = (order: Order, lines: LineUnits[]) => describeUnits(order, lines).join(", ");
+
+/** Sorts "A-9" before "A-10". */
+export const alphabetically = new Intl.Collator("en", { numeric: true }).compare;
 
 export const locationName = (id: string) => id || "Main stock";
 

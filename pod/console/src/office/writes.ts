@@ -1,9 +1,10 @@
 // Gives a confirmed write one effect. The write is stored with its id before the first attempt, and stays stored until kassa has
 // carried it out or refused it, or the user discards it. So every attempt, also one after a reload, has the same id.
 
-import type { Entry, Item, ItemSettings, NewRefund, NewShipment, Order, StockAdjustment, WalletAdjustment } from "kassa-client";
+import type { Entry, Item, ItemSettings, NewRefund, NewShipment, NewVoid, Order, StockAdjustment, Tracking, WalletAdjustment } from "kassa-client";
 import { isRefused, OutcomeUnknown, Refused } from "kassa-client";
-import { BASE, isAboutToken, kassa } from "./api";
+import { BASE } from "./addresses";
+import { isAboutToken, kassa } from "./api";
 
 const PENDING_KEY = `write to ${BASE}`;
 /** For so long a write is repeated without asking the user. */
@@ -13,12 +14,14 @@ export interface Write {
   id: string;
   method: "PUT" | "POST";
   path: string;
-  body: ItemSettings | NewRefund | NewShipment | StockAdjustment | WalletAdjustment;
+  body: ItemSettings | NewRefund | NewShipment | NewVoid | StockAdjustment | Tracking | WalletAdjustment;
   /** The question that the user confirms, and its consequences. */
   question: string;
   effects: string[];
   /** The message after success. */
   done: string;
+  /** A link that follows that message. */
+  onward?: [text: string, path: string];
   /** The units or the money that the confirmation has predicted for the adjusted account. */
   balance?: string;
   /** The write is not sent if this order has changed since the user saw it. */
@@ -61,7 +64,8 @@ export class OrderChanged extends Error {
 /** Lets the pending write go to its order at this version. */
 export function acceptVersion(version: number) {
   const write = pendingWrite()!;
-  store({ ...write, ifOrder: { ...write.ifOrder!, version } });
+  const body = "if_version" in write.body ? { ...write.body, if_version: version } : write.body;
+  store({ ...write, body, ifOrder: { ...write.ifOrder!, version } });
 }
 
 /** Sends the pending write, and returns the message for the user. If the write is still pending after an error, its outcome is unknown. */
@@ -99,8 +103,8 @@ const read = <T>(path: string) => kassa().request<T>("GET", `/v1/${path}`, { ret
 
 async function checkOrder({ id, ifOrder }: Write, isRepeat: boolean) {
   if (!ifOrder) return;
-  const { version, refunds, shipments } = await read<Order>(ifOrder.path);
-  if (version === ifOrder.version || [...refunds, ...shipments].some((recorded) => recorded.id === id)) return;
+  const { version, refunds, shipments, voided_shipments = [] } = await read<Order>(ifOrder.path);
+  if (version === ifOrder.version || [...refunds, ...shipments, ...voided_shipments].some((recorded) => recorded.id === id)) return;
   throw isRepeat ? new OrderChanged(version) : new Outdated();
 }
 

@@ -1,8 +1,8 @@
 //! Every key of a pod's configuration: its default, what it may be, and what it means.
 
 use super::parsers::{
-    ALL, address, boolean, choice, millis, names, number, number_or_all, object_name, path, peers, pod,
-    seconds, url,
+    ALL, OptionalZone, address, boolean, choice, millis, names, number, number_or_all, object_name, path,
+    peers, pod, seconds, url, url_template, zone,
 };
 use super::retired::{DIAL_MAX_MS, ELECTION_MS, RetiredLimits};
 use clap::builder::TypedValueParser;
@@ -68,6 +68,13 @@ pub struct Config {
     #[arg(long = "api.hosts", value_parser = names)]
     pub hosts: Option<String>,
 
+    /// The shop's own page for an order, to which the office links. `{id}` stands for the order's id
+    #[arg(long = "office.order_url", value_parser = url_template)]
+    pub order_url: Option<String>,
+    /// The shop's own page for a customer, to which the office links. `{id}` stands for the customer's id
+    #[arg(long = "office.customer_url", value_parser = url_template)]
+    pub customer_url: Option<String>,
+
     /// The CAs that sign the pods' certificates, in PEM format. Together with `tls.cert` and `tls.key`, this key turns on
     /// mutual TLS between pods. `kassa certs` makes all three files, and replacing them needs no restart
     #[arg(long = "tls.ca", value_parser = path)]
@@ -91,6 +98,9 @@ pub struct Config {
     #[arg(long = "cluster.leaders", default_value = "spread", action = ArgAction::Set,
           value_parser = choice(["spread", "gathered"]).map(|word: String| word == "gathered"))]
     pub gathered: bool,
+    /// This pod's zone: a data centre, rack or machine that fails as one. Replicas spread over the zones. Empty means none
+    #[arg(long = "cluster.zone", default_value = "", value_parser = zone)]
+    pub zone: OptionalZone,
     /// On Kubernetes, the name of the pods' StatefulSet. Its `replicas` then sets the number of pods, instead of `kassa scale`.
     /// The pods' service account must be allowed to get the StatefulSet
     #[arg(long = "cluster.statefulset", value_parser = object_name)]

@@ -2,6 +2,7 @@
 
 pub use kassa_startup::parsers::{address, millis, number, path, seconds};
 
+use kassa_contract::zone::Zone;
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 
@@ -47,6 +48,15 @@ pub fn object_name(text: &str) -> Result<String, &'static str> {
     is_name.then(|| text.to_owned()).ok_or("is not a name in Kubernetes, such as \"kassa\"")
 }
 
+/// This alias hides the `Option` from clap, so that the parser [`zone`] can return `None`.
+pub type OptionalZone = Option<Zone>;
+
+/// The empty text means no zone, because Kubernetes passes a missing label as an empty variable.
+pub fn zone(text: &str) -> Result<OptionalZone, &'static str> {
+    let zone = (!text.is_empty()).then(|| text.parse()).transpose();
+    zone.map_err(|_| "is not a name of 1 to 63 characters, without spaces or control characters")
+}
+
 pub fn url(text: &str) -> Result<hyper::Uri, &'static str> {
     // `Uri` accepts an out-of-range port such as 99999, and then reports no port. So compare the text to see whether the port was
     // really left out.
@@ -58,6 +68,26 @@ pub fn url(text: &str) -> Result<hyper::Uri, &'static str> {
     let is_plain = text.starts_with("http://") && !text.contains(['@', '?']);
     let url = text.parse().ok().filter(|url| is_plain && is_reachable(url));
     url.ok_or("is not a plain http URL, such as http://127.0.0.1:4318")
+}
+
+/// Parses the address of a web page, in which the office replaces `{id}`.
+pub(crate) fn url_template(text: &str) -> Result<String, &'static str> {
+    let with_id = |id| reqwest::Url::parse(&text.replace("{id}", id)).ok();
+    let is_http = ["http://", "https://"].iter().any(|scheme| text.starts_with(scheme));
+    let Some((one, other)) = with_id("a").zip(with_id("b")).filter(|_| is_http) else {
+        return Err("is not an http or https URL with {id}, such as https://admin.example/pages/{id}");
+    };
+    if text.replace("{id}", "").contains(['{', '}']) {
+        Err("has a placeholder other than {id}")
+    } else if one == other {
+        Err("lacks {id}, which the office replaces with the id")
+    } else if one.host() != other.host() {
+        Err("has {id} in its host name, so an id could lead to another site")
+    } else if !one.username().is_empty() || one.password().is_some() {
+        Err("has a user name or a password, which every visitor of the office could read")
+    } else {
+        Ok(text.to_owned())
+    }
 }
 
 pub fn pod(text: &str) -> Result<PodId, String> {

@@ -59,6 +59,31 @@ fn flags_win_over_the_environment_and_that_over_the_file() {
 }
 
 #[test]
+fn the_zone_comes_from_the_label_of_kubernetes_unless_the_key_overrides_it() {
+    let zone = |file: &str, environment: &[(&str, &str)]| {
+        read(&format!("{WHOLE}{file}"), environment, &[]).unwrap().zone.map(|zone| zone.to_string())
+    };
+    assert_eq!(zone("", &[(ZONE_LABEL, "")]), None);
+    assert_eq!(zone("", &[(ZONE_LABEL, "north")]).unwrap(), "north");
+    assert_eq!(zone("[cluster]\nzone = 7", &[(ZONE_LABEL, "")]).unwrap(), "7");
+    assert_eq!(zone("", &[("KASSA_CLUSTER_ZONE", "rack-1"), (ZONE_LABEL, "north")]).unwrap(), "rack-1");
+    assert_eq!(zone("", &[("KASSA_CLUSTER_ZONE", ""), (ZONE_LABEL, "north")]), None);
+}
+
+#[test]
+fn a_wrong_name_of_a_zone_is_refused() {
+    let with = |name: &str| read(WHOLE, &[("KASSA_CLUSTER_ZONE", name)], &[]);
+    assert!(with(&"a".repeat(63)).is_ok());
+    for name in [&*"a".repeat(64), " ", "rack 1", "north\n"] {
+        let why = "is not a name of 1 to 63 characters, without spaces or control characters";
+        assert_eq!(
+            with(name).unwrap_err().to_string(),
+            format!("KASSA_CLUSTER_ZONE: `cluster.zone`: {name:?} {why}")
+        );
+    }
+}
+
+#[test]
 fn what_is_wrong_is_told_with_its_line() {
     refused(
         "pod = 1\n\n[timing]\nhartbeat_ms = 5\n",
@@ -206,6 +231,28 @@ fn with_tls_links_may_listen_anywhere() {
     let tls = [("tls.ca", "ca.crt"), ("tls.cert", "tls.crt"), ("tls.key", "tls.key")];
     let config = read(WHOLE, &[("KASSA_FABRIC", "0.0.0.0:8200")], &tls).unwrap();
     assert_eq!(config.tls_ca, Some("ca.crt".into()));
+}
+
+#[test]
+fn a_link_of_the_office_is_a_web_address_with_an_id() {
+    for key in ["office.order_url", "office.customer_url"] {
+        for url in ["https://admin.example/orders/{id}", "http://[::1]:81/?q={id}#/{id}"] {
+            let config = read(WHOLE, &[], &[(key, url)]).unwrap();
+            assert_eq!(config.order_url.xor(config.customer_url).unwrap(), url);
+        }
+        for (url, cause) in [
+            ("javascript:alert({id})", "is not an http or https URL"),
+            ("admin.example/{id}", "is not an http or https URL"),
+            ("https://admin.example:99999/{id}", "is not an http or https URL"),
+            ("https://admin.example/orders", "lacks {id}"),
+            ("https://admin.example/{customer}/{id}", "a placeholder other than {id}"),
+            ("https://admin.example{id}", "in its host name"),
+            ("https://staff:secret@admin.example/{id}", "a password"),
+        ] {
+            let error = read(WHOLE, &[], &[(key, url)]).unwrap_err().to_string();
+            assert!(error.contains(key) && error.contains(cause), "{error}");
+        }
+    }
 }
 
 #[test]

@@ -4,21 +4,36 @@ import type { Customer, Item, Order } from "kassa-client";
 import { count } from "../../dom";
 import { type Currency, money } from "../amounts";
 import { showTime } from "../dates";
+import { itemName } from "../names";
 import { present } from "../widgets";
 import { balancesOf, listUnits, locationName, locationsOf, pricesOf } from "../wording";
 
 export function orderChanges(seen: Order, now: Order): string[] {
-  const refunds = now.refunds.slice(seen.refunds.length).map(({ unshipped, lines, amount }) => {
-    const [units, sum] = [listUnits(now, lines), money(amount, now.currency)];
+  const refunds = now.refunds.slice(seen.refunds.length).map(({ unshipped, lines, amount, voided }) => {
+    const [units, sum] = [listUnits(now, lines), money(voided?.amount ?? amount, now.currency)];
     return unshipped ? `Cancelled: ${units}. Do not send these units.` : `Refunded: ${sum}${units && ` for ${units}`}.`;
   });
+  const voids = now.refunds.map(({ voided }, index) =>
+    voided && !seen.refunds[index]?.voided && `A refund of ${money(voided.amount, now.currency)} was voided.`);
   const changes = present(
     now.state !== seen.state && (now.replaced_by ? `Order ${now.replaced_by} has replaced this order.` : `The order is now ${now.state}.`),
     now.expires_at !== seen.expires_at && now.expires_at && `The hold now lasts until ${showTime(now.expires_at)}.`,
-    ...now.shipments.slice(seen.shipments.length).map(({ lines }) => `Shipped: ${listUnits(now, lines)}.`),
+    ...shipmentChanges(seen, now),
     ...refunds,
+    ...voids,
   );
   return changes.length || now.version === seen.version ? changes : ["See the order's history."];
+}
+
+function shipmentChanges(seen: Order, now: Order) {
+  const find = (order: Order, id: string) => order.shipments.find((shipment) => shipment.id === id);
+  return [
+    ...seen.shipments.map(({ id, lines }) => !find(now, id) && `A shipment was voided: ${listUnits(now, lines)}.`),
+    ...now.shipments.map(({ id, lines, reference }) => {
+      const before = find(seen, id);
+      return before ? before.reference !== reference && `A parcel got the tracking number ${reference}.` : `Shipped: ${listUnits(now, lines)}.`;
+    }),
+  ];
 }
 
 export function itemChanges(seen: Item, now: Item): string[] {
@@ -29,6 +44,7 @@ export function itemChanges(seen: Item, now: Item): string[] {
       return old !== units[kind] && `${locationName(id)} went from ${count(old)} to ${count(units[kind])} ${name}.`;
     }));
   return present(
+    itemName(now) !== itemName(seen) && `The item is now called ${itemName(now)}.`,
     now.for_sale !== seen.for_sale && `The item is now ${now.for_sale ? "on" : "off"} sale.`,
     ...amountChanges("price", pricesOf(seen), pricesOf(now)),
     ...stock,

@@ -2,9 +2,10 @@
 
 import { isRefused } from "kassa-client";
 import { byId, make, say } from "../../dom";
-import { explain, mayWrite } from "../api";
+import { explain } from "../api";
 import { form } from "../fields";
-import { button, type Child, errorNote, failure, loading, present, refresh, toolbar, type Warning, warningNotes } from "../widgets";
+import { hasRight, type Right } from "../rights";
+import { button, buttonLink, type Child, errorNote, failure, loading, present, refresh, toolbar, type Warning, warningNotes } from "../widgets";
 import { acceptVersion, beginWrite, discardWrite, finishWrite, isRecent, newId, OrderChanged, Outdated, pendingWrite, type Write } from "../writes";
 
 export interface Draft {
@@ -13,14 +14,16 @@ export interface Draft {
   fields?: Child[];
   /** Shown in the form, and again in the confirmation. */
   warnings?: Warning[];
-  /** Turns the fields into a write with this id. Throws an error for the user if they are wrong. */
+  /** Turns the fields into a write with this id, or one made from it. Throws an error for the user if they are wrong. */
   plan(id: string): Plan;
 }
 
-export type Plan = Omit<Write, "id"> & { warnings?: Warning[] };
+export type Plan = Omit<Write, "id"> & { id?: string; warnings?: Warning[] };
 
 /** Drafts a change of an order, an item or a customer. */
 export type Action<T> = (subject: T) => Draft | Promise<Draft>;
+
+export type Offer<T> = [label: string, action: Action<T>, needs: Right];
 
 /** An order, an item or a customer, with the actions on it. */
 export interface Subject<T> {
@@ -29,17 +32,17 @@ export interface Subject<T> {
   read(): Promise<T>;
   changes(seen: T, now: T): string[];
   /** The actions that are possible in a state. An action must be the same function in all states. */
-  actions(state: T): [label: string, action: Action<T>][];
+  actions(state: T): Offer<T>[];
 }
 
 const dialog = byId<HTMLDialogElement>("dialog");
 let isSending = false;
 
-/** A token that may only look gets no buttons. */
-export function actionButtons<T>(subject: Subject<T>) {
-  const buttons = subject.actions(subject.seen).map(([label, action], index) => button(label, () => start(label, subject, action), index ? "" : "primary"));
-  return toolbar(...(mayWrite() ? buttons : []));
-}
+/** A button for each action that the token may take. Without a `className`, the first button stands out. */
+export const actionButtons = <T>(subject: Subject<T>, className?: string) =>
+  subject.actions(subject.seen)
+    .filter(([, , right]) => hasRight(right))
+    .map(([label, action], index) => button(label, () => start(label, subject, action), className ?? (index ? "" : "primary")));
 
 /** Goes on with a write that a reload has interrupted. An older write waits for the user. */
 export function resumeWrite() {
@@ -60,7 +63,7 @@ function show(title: string, ...content: Child[]) {
   dialog.replaceChildren(heading, ...content);
   if (!dialog.open) dialog.showModal();
   // No button gets the focus, so a second press of Enter confirms nothing.
-  (dialog.querySelector<HTMLElement>("input, select") ?? heading).focus();
+  (dialog.querySelector<HTMLElement>("[autofocus]") ?? dialog.querySelector<HTMLElement>("input, select") ?? heading).focus();
 }
 
 /** Ignores the second half of a double click, which was aimed at the previous step's button. */
@@ -125,11 +128,13 @@ async function send(onRefusal = (problem: Error) => show("Nothing was recorded",
   if (isSending) return;
   isSending = true;
   showPending();
+  const { onward } = pendingWrite()!;
   const outcome = await finishWrite().catch((problem: Error) => problem);
   isSending = false;
   if (typeof outcome === "string") {
     dialog.close();
     say(byId("notice"), outcome);
+    if (onward) byId("notice").append(buttonLink(...onward));
   } else if (outcome instanceof OrderChanged) {
     showConflict(outcome);
   } else if (pendingWrite()) {

@@ -1,10 +1,12 @@
-// Receiving, counting and transferring an item's units, and changing the terms on which the item is sold.
+// Receiving, counting and transferring an item's units, and changing the item's name and the terms on which it is sold.
 
 import type { Item, Location } from "kassa-client";
 import { path } from "kassa-client/transport";
 import { count } from "../../dom";
 import { decimal, money, parsePrice } from "../amounts";
 import { amountInput, currencyChoice, field, noteInput, quantityInput, select } from "../fields";
+import { itemName } from "../names";
+import { hasRight } from "../rights";
 import { emptyLocation, missingPrice, mistypedRecall, priceJump, scannedAmount, scannedUnits, unpayablePrice, unusedCurrency } from "../warnings";
 import { muted } from "../widgets";
 import { locationName, locationsOf, plural, pricesOf } from "../wording";
@@ -14,14 +16,14 @@ import type { Draft, Plan } from "./dialog";
 export function receive(item: Item): Draft {
   const [place, units, note] = [locationChoice(item, "Location"), quantityInput(1), noteInput()];
   return {
-    title: `Receive ${item.sku}`,
+    title: `Receive ${itemName(item)}`,
     fields: [...place.fields, field("Units received", units), field("Note (optional)", note)],
     plan(id) {
       const [to, delta] = [place.read(), units.valueAsNumber];
       return {
         ...adjustment(item, id),
         body: { delta, location: to.id || undefined, reason: note.value.trim() || "Received" },
-        question: `Receive ${plural(delta, "unit")} of ${item.sku}?`,
+        question: `Receive ${plural(delta, "unit")} of ${itemName(item)}?`,
         warnings: [scannedUnits(item, units), emptyLocation(item, to)],
         effects: [change(to, delta)],
         balance: String(to.on_hand + delta),
@@ -35,7 +37,7 @@ export function recount(item: Item): Draft {
   const [place, units, note] = [locationChoice(item, "Location"), quantityInput(0), noteInput()];
   const hint = muted("Count all units, also those that are held or waiting to be shipped.");
   return {
-    title: `Count ${item.sku}`,
+    title: `Count ${itemName(item)}`,
     fields: [hint, ...place.fields, field("Units counted", units), field("Note (optional)", note)],
     plan(id) {
       const [at, counted] = [place.read(), units.valueAsNumber];
@@ -44,7 +46,7 @@ export function recount(item: Item): Draft {
       return {
         ...adjustment(item, id),
         body: { count: counted, location: at.id || undefined, if_version: at.version, reason: note.value.trim() || "Counted" },
-        question: `Set ${item.sku} to ${plural(counted, "unit")}?`,
+        question: `Set ${itemName(item)} to ${plural(counted, "unit")}?`,
         warnings: [scannedUnits(item, units), counted > 0 && emptyLocation(item, at)],
         effects: [change(at, counted - at.on_hand)],
         done: `Recorded a count of ${plural(counted, "unit")}.`,
@@ -56,7 +58,9 @@ export function recount(item: Item): Draft {
 /** kassa records no count below the units of open orders, and would go on selling the missing units. */
 function shortage(item: Item, counted: number, promised: number): Plan {
   const cause = `A count of ${count(counted)} cannot be recorded, because open orders need ${plural(promised, "unit")}.`;
-  const steps = `Cancel ${plural(promised - counted, "unit")} in open orders, count again, and then put the item back on sale.`;
+  const missing = `${plural(promised - counted, "unit")} in open orders`;
+  const steps = `Cancel ${missing}, count again, and then put the item back on sale.`;
+  if (!hasRight("shop")) throw new Error(`${cause} Ask a colleague to stop the sale and cancel ${missing}, and then count again.`);
   if (!item.for_sale) throw new Error(`${cause} ${steps}`);
   return {
     ...setForSale(item, false),
@@ -69,7 +73,7 @@ function shortage(item: Item, counted: number, promised: number): Plan {
 export function transfer(item: Item): Draft {
   const [source, target, units] = [locationChoice(item, "From"), locationChoice(item, "To", 1), quantityInput(1)];
   return {
-    title: `Transfer ${item.sku}`,
+    title: `Transfer ${itemName(item)}`,
     fields: [...source.fields, ...target.fields, field("Units to move", units)],
     plan(id) {
       const [from, to, delta] = [source.read(), target.read(), units.valueAsNumber];
@@ -78,7 +82,7 @@ export function transfer(item: Item): Draft {
       return {
         ...adjustment(item, id),
         body: { delta, from: from.id, location: to.id, reason: "Transferred" },
-        question: `Transfer ${plural(delta, "unit")} of ${item.sku}?`,
+        question: `Transfer ${plural(delta, "unit")} of ${itemName(item)}?`,
         warnings: [!to.id && emptyLocation(item, to)],
         effects: [change(from, -delta), change(to, delta)],
         done: `Transferred ${plural(delta, "unit")}.`,
@@ -92,7 +96,7 @@ export async function reprice(item: Item): Promise<Draft> {
   const currencies = [...prices.keys(), ...(await shopCurrencies())];
   const [choice, typed] = [currencyChoice(currencies), amountInput(true)];
   return {
-    title: `Change the price of ${item.sku}`,
+    title: `Change the price of ${itemName(item)}`,
     fields: [...choice.fields, field("New price", typed)],
     plan() {
       const [currency, amount] = [choice.read(), parsePrice(typed.value)];
@@ -101,13 +105,32 @@ export async function reprice(item: Item): Promise<Draft> {
         method: "PUT",
         path: path`items/${item.sku}`,
         ...(currency ? { body: { prices: { ...item.prices, [currency]: price } }, ifPrices: item.prices } : { body: { price }, ifPrice: before ?? null }),
-        question: `Sell ${item.sku} for ${money(price, currency)}?`,
+        question: `Sell ${itemName(item)} for ${money(price, currency)}?`,
         warnings: [unpayablePrice(amount, currency), scannedAmount(typed.value) || priceJump(amount, before), unusedCurrency(currency, currencies)],
         effects: [
           before ? `The price so far is ${money(before, currency)}.` : "The item has no price in this currency so far.",
           "Existing orders, and prices in other currencies, stay as they are.",
         ],
         done: `Changed the price to ${money(price, currency)}.`,
+      };
+    },
+  };
+}
+
+export function rename(item: Item): Draft {
+  const typed = Object.assign(noteInput(), { value: item.name ?? "" });
+  return {
+    title: `Change the name of ${item.sku}`,
+    fields: [field("Name", typed)],
+    plan() {
+      const name = typed.value.trim();
+      return {
+        method: "PUT",
+        path: path`items/${item.sku}`,
+        body: { name },
+        question: name ? `Call ${item.sku} “${name}”?` : `Remove the name of ${item.sku}?`,
+        effects: ["The change also shows on existing orders and their packing slips.", "The SKU stays as it is."],
+        done: name ? "Changed the name." : "Removed the name.",
       };
     },
   };
@@ -121,7 +144,7 @@ const setForSale = (item: Item, forSale: boolean): Plan => ({
   method: "PUT",
   path: path`items/${item.sku}`,
   body: { for_sale: forSale },
-  question: forSale ? `Put ${item.sku} on sale?` : `Take ${item.sku} off sale?`,
+  question: forSale ? `Put ${itemName(item)} on sale?` : `Take ${itemName(item)} off sale?`,
   effects: forSale ? ["Customers can buy the item again."] : ["New purchases are refused.", "Existing orders can still be paid and shipped."],
   done: forSale ? "The item is on sale." : "The item is off sale.",
 });

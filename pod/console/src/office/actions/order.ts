@@ -1,46 +1,74 @@
-// Shipping an order, and releasing a hold.
+// Shipping an order, releasing a hold, and what all actions on an order share.
 
-import type { Order, OrderLine } from "kassa-client";
+import type { NewRefund, NewShipment, Order, OrderLine } from "kassa-client";
 import { path } from "kassa-client/transport";
+import { nextParcelPath } from "../addresses";
 import { money } from "../amounts";
+import { kassa } from "../api";
+import { showTime } from "../dates";
 import { field, noteInput } from "../fields";
-import { amountLeft, type LineUnits, refundedByAmount, unitsToShip } from "../pricing";
+import { learnNames } from "../names";
+import { amountLeft, type LineUnits, refundedByAmount, unitsToShip, unshippedUnits } from "../pricing";
+import { hasLevel4 } from "../settings";
+import { scannedSku } from "../warnings";
 import { present } from "../widgets";
-import { listUnits, unitCount } from "../wording";
-import type { Draft } from "./dialog";
+import { describeUnits, unitCount } from "../wording";
+import { orderChanges } from "./changes";
+import type { Draft, Offer, Subject } from "./dialog";
 import { unitPicker } from "./unit-picker";
 
 /** kassa's limits for the shipments of an order, and likewise for its refunds. */
 const RECORDS_MAX = 64;
 const RECORDED_LINES_MAX = 4096;
 
-export function ship(order: Order): Draft {
+/** Reads an order with the names of its items. */
+export async function readOrder(ref: string) {
+  const order = await kassa().getOrderByRef(ref);
+  await learnNames(order.lines);
+  return order;
+}
+
+export const orderSubject = (seen: Order, actions: Subject<Order>["actions"]): Subject<Order> =>
+  ({ seen, read: () => kassa().getOrderByRef(seen.ref), changes: orderChanges, actions });
+
+export const shipping = (order: Order): Offer<Order>[] => (unshippedUnits(order).length ? [["Ship", ship, "warehouse"]] : []);
+
+function ship(order: Order): Draft {
   const left = (line: OrderLine) => unitsToShip(order, line);
   const [picker, tracking] = [unitPicker(order, left, left), noteInput()];
+  // A scanner types into the field that has the focus.
+  tracking.autofocus = true;
   return {
     title: `Ship order ${order.id}`,
-    warnings: [refundWarning(order)],
+    warnings: [refundWarning(order), cancellationWarning(order)],
     fields: [...picker.fields, field("Tracking number (optional)", tracking)],
     plan(id) {
       const [lines, reference] = [picker.read(), tracking.value.trim() || undefined];
       if (!lines.length) throw new Error("Choose at least one unit to ship.");
+      const shipsRest = picker.isUntouched() && isFull([...order.shipments, ...(order.voided_shipments ?? [])], lines);
       return {
-        ...put(order, `shipments/${id}`),
-        body: { lines: picker.isUntouched() && isFull(order.shipments, lines) ? undefined : lines, reference },
+        ...put(order, `shipments/${id}`, { lines: shipsRest ? undefined : lines, reference }),
         question: `Ship ${unitCount(lines)}?`,
-        warnings: [order.lines.some((line) => line.sku === reference) && `${reference} is the SKU of an item. Check the tracking number.`],
+        warnings: [scannedSku(order, reference)],
         effects: present(
-          `In this parcel: ${listUnits(order, lines)}.`,
+          ...describeUnits(order, lines),
           reference && `Tracking number: ${reference}`,
-          picker.isUntouched() ? "Nothing is then left to pack." : "The rest of the order stays on the list to pack.",
+          picker.isUntouched() ? `Nothing of order ${order.id} is then left to pack.` : `The rest of order ${order.id} stays on the list to pack.`,
         ),
         done: `Shipped ${unitCount(lines)}.`,
+        onward: ["Next parcel", nextParcelPath(order.ref)],
       };
     },
   };
 }
 
-function refundWarning(order: Order) {
+/** A printed slip can be older than the page. */
+function cancellationWarning(order: Order) {
+  const last = order.refunds.findLast((refund) => refund.unshipped);
+  return !!last && `Units were cancelled on ${showTime(last.time)}. Do not pack from an older slip.`;
+}
+
+export function refundWarning(order: Order) {
   if (order.refunded !== "0" && !amountLeft(order)) return "This order is refunded in full. Cancel its units, unless the customer gets them for free.";
   const amount = refundedByAmount(order);
   return amount > 0n && `${money(amount, order.currency)} was refunded as an amount. Check in the history that all units are still wanted.`;
@@ -60,9 +88,10 @@ export const release = (order: Order): Draft => ({
   }),
 });
 
-export function put({ ref, version }: Order, below: string) {
+/** A shipment or a refund for this version of the order. Below level 4, only the office compares the versions. */
+export function put({ ref, version }: Order, below: string, body: NewRefund | NewShipment) {
   const order = path`orders/${ref}`;
-  return { method: "PUT" as const, path: `${order}/${below}`, ifOrder: { path: order, version } };
+  return { method: "PUT" as const, path: `${order}/${below}`, body: hasLevel4() ? { ...body, if_version: version } : body, ifOrder: { path: order, version } };
 }
 
 /** A full order takes only a request without lines, which means all remaining units. */

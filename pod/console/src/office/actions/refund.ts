@@ -5,8 +5,9 @@ import { make } from "../../dom";
 import { decimal, min, money, parseAmount } from "../amounts";
 import { amountInput, checkboxField, field, input, noteInput, select } from "../fields";
 import { amountLeft, type LineUnits, priceRefund, refundedByAmount, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits } from "../pricing";
+import { hasLevel4 } from "../settings";
 import { type Child, muted, present } from "../widgets";
-import { listUnits, totalQuantity, unitCount } from "../wording";
+import { describeUnits, listUnits, totalQuantity, unitCount } from "../wording";
 import type { Draft } from "./dialog";
 import { isFull, put } from "./order";
 import { type UnitPicker, unitPicker } from "./unit-picker";
@@ -30,7 +31,7 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
   const show = (amount: bigint | string) => money(amount, order.currency);
   const [restock, cancelToo] = [input({ type: "checkbox", checked: true }), input({ type: "checkbox", checked: true })];
   const [typedAmount, typedTax, reason] = [amountInput(false), amountInput(false), noteInput()];
-  const target = select([["", "The way it was paid"], ["wallet", "The wallet, as store credit"]]);
+  const target = targetChoice(order);
   const toPack = unshippedUnits(order);
   const restockField = checkboxField("Put the units back on sale", restock);
   const cancelField = checkboxField(`Also cancel the ${unitCount(toPack)} to pack`, cancelToo);
@@ -59,7 +60,7 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
     order.currency && field(`Tax in the amount (optional, up to ${show(taxLeft(order))})`, typedTax),
     cancelField,
     restockField,
-    order.payment === "external" && field("Refund to", target),
+    ...target.fields,
     field("Reason (optional, no personal data)", reason),
   ));
   fields.oninput = update;
@@ -73,28 +74,33 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
     const lines = entered.lines.map((units) => ({ ...units, restock: restock.checked && order.lines[units.line]!.stock }));
     const cancelsRest = unshipped && restock.checked && picker.isUntouched() && isFull(order.refunds, lines);
     return {
-      ...put(order, `refunds/${id}`),
-      body: {
+      ...put(order, `refunds/${id}`, {
         lines: cancelsRest || !lines.length ? undefined : lines,
-        amount: decimal(amount),
-        tax: order.currency ? decimal(tax) : undefined,
+        ...amountAndTax(order, amount, tax),
         reason: reason.value.trim() || (unshipped ? "Cancelled in the office" : "Refunded in the office"),
         unshipped: unshipped || undefined,
-        to: target.value ? "wallet" : undefined,
-      },
+        to: target.read(),
+      }),
       question: unshipped ? `Cancel ${unitCount(lines)} and refund ${show(amount)}?` : `Refund ${show(amount)}?`,
       warnings: warnings(order, entered),
       effects: present(
-        lines.length > 0 && `For ${listUnits(order, lines)}.`,
+        ...describeUnits(order, lines),
         hasStock(order, lines) && (restock.checked ? "The units go back on sale." : "The units do not go back on sale."),
-        order.tax !== "0" && `The amount includes ${show(tax)} of tax.`,
-        ...whoPays(order, splitRefund(order, amount, target.value === "wallet")),
+        taxEffect(order, tax),
+        ...whoPays(order, splitRefund(order, amount, target.read() === "wallet")),
       ),
       done: `Recorded a refund of ${show(amount)}.`,
     };
   };
   return { fields: [fields], plan };
 }
+
+export function targetChoice(order: Order) {
+  const choice = select([["", "The way it was paid"], ["wallet", "The wallet, as store credit"]]);
+  return { fields: order.payment === "external" ? [field("Refund to", choice)] : [], read: () => choice.value || undefined };
+}
+
+export const amountAndTax = (order: Order, amount: bigint, tax: bigint) => ({ amount: decimal(amount), tax: order.currency ? decimal(tax) : undefined });
 
 /** An amount may be half typed. Review reports it if it stays invalid. */
 function unlessInvalid<T>(parse: () => T) {
@@ -108,10 +114,14 @@ function unlessInvalid<T>(parse: () => T) {
 const hasStock = (order: Order, lines: LineUnits[]) => lines.some(({ line }) => order.lines[line]!.stock);
 
 function check(order: Order, { lines, unshipped, amount, tax }: Entered) {
-  const taxMax = min(amount, taxLeft(order));
   if (unshipped && !lines.length) throw new Error("Choose at least one unit to cancel.");
   if (!amount && !lines.length) throw new Error("Choose the units that came back, or enter an amount.");
   if (amount > amountLeft(order)) throw new Error(`Only ${money(amountLeft(order), order.currency)} is left to refund.`);
+  checkTax(order, amount, tax);
+}
+
+export function checkTax(order: Order, amount: bigint, tax: bigint) {
+  const taxMax = min(amount, taxLeft(order));
   if (tax > taxMax) throw new Error(`This refund can include at most ${money(taxMax, order.currency)} of tax.`);
 }
 
@@ -134,8 +144,11 @@ function warnings(order: Order, { lines, unshipped, amount, isDefaultAmount, tax
   ];
 }
 
-const whoPays = ({ currency }: Order, { external_amount, wallet_amount }: Split) =>
+export const taxEffect = (order: Order, tax: bigint) => order.tax !== "0" && `The amount includes ${money(tax, order.currency)} of tax.`;
+
+export const whoPays = ({ currency }: Order, { external_amount, wallet_amount }: Split) =>
   present(
     external_amount !== "0" && `The office only records the refund. The shop's program pays ${money(external_amount, currency)} to the card.`,
+    external_amount !== "0" && hasLevel4() && "If the provider has already given this money back, use Record chargeback instead.",
     wallet_amount !== "0" && `${money(wallet_amount, currency)} goes to the customer's wallet at once.`,
   );

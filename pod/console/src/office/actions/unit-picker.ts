@@ -3,6 +3,7 @@
 import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
 import { quantityInput } from "../fields";
+import { itemName } from "../names";
 import type { LineUnits } from "../pricing";
 import { button, table, toolbar } from "../widgets";
 
@@ -11,7 +12,7 @@ export type UnitPicker = ReturnType<typeof unitPicker>;
 /** Offers up to `most` units of each line. */
 export function unitPicker(order: Order, most: (line: OrderLine) => number, initial: (line: OrderLine) => number) {
   const rows = [...order.lines.entries()].filter(([, line]) => most(line) > 0).map(([index, line]) => {
-    const name = line.location ? `${line.sku} (${line.location})` : line.sku;
+    const name = line.location ? `${itemName(line)} from ${line.location}` : itemName(line);
     const properties = { max: String(most(line)), defaultValue: String(initial(line)), required: false, ariaLabel: `Units of ${name}` };
     return { index, line, name, units: Object.assign(quantityInput(0), properties) };
   });

@@ -4,11 +4,13 @@ import type { SalesRow } from "kassa-client";
 import { count, make } from "../../dom";
 import { exact, money, sum } from "../amounts";
 import { showDay } from "../dates";
-import { link, table } from "../widgets";
+import { link, present, table } from "../widgets";
 
-export type DaySums = Pick<SalesRow, "day" | "currency" | "orders" | "sales" | "tax" | "refunds">;
+export type DaySums = Pick<SalesRow, "day" | "currency" | "orders" | "sales" | "tax" | "refunds" | "voided_refunds">;
 
 const DAYS_PER_LABEL = 7;
+
+const voided = (row: DaySums) => exact(row.voided_refunds ?? "0");
 
 export function salesChart(rows: DaySums[]) {
   const show = (amount: string | bigint) => money(amount, rows[0]!.currency);
@@ -32,9 +34,11 @@ export function salesChart(rows: DaySums[]) {
     ["Sales", (row) => show(row.sales), "number"],
     ["Tax in sales", (row) => (row.tax === "0" ? "" : show(row.tax)), "number"],
     ["Refunds", (row) => show(row.refunds), "number"],
-  ], rows.filter((row) => row.orders || row.refunds !== "0").reverse());
+    ["Voided refunds", (row) => (voided(row) ? show(voided(row)) : ""), "number"],
+  ], rows.filter((row) => row.orders || row.refunds !== "0" || voided(row)).reverse());
+  const voids = rows.some(voided) && make("span", "", "Voided refunds ", make("b", "", show(sum(rows.map(voided)))));
   return [
-    make("p", "legend", legend("Sales", "sales"), legend("Refunds", "refunds")),
+    make("p", "legend", legend("Sales", "sales"), legend("Refunds", "refunds"), ...present(voids)),
     Object.assign(make("div", "chart", axis, make("div", "bars", ...days)), { role: "img", ariaLabel: "Sales and refunds by day" }),
     make("details", "", make("summary", "", "Show as a table"), numbers),
   ];

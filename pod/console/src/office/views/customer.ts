@@ -7,7 +7,8 @@ import { actionButtons } from "../actions/dialog";
 import { adjustWallet } from "../actions/wallet";
 import { money } from "../amounts";
 import { kassa } from "../api";
-import { card, type Fact, facts, growingTable, heading, readPage } from "../widgets";
+import { shopLink } from "../settings";
+import { card, type Fact, facts, growingTable, heading, present, readPage, toolbar } from "../widgets";
 import { balancesOf } from "../wording";
 import { ordersOf } from "./order-list";
 import { signed, statement } from "./statement";
@@ -19,12 +20,13 @@ export async function customerView(id: string) {
   const adjust = (now: Customer) => adjustWallet(now, orders.data.map((order) => order.currency));
   const balances = [...balancesOf(customer)].map(([currency, balance]): Fact => [currency ? `Wallet in ${currency}` : "Wallet", money(balance, currency)]);
   const entries = statement((paging) => kassa().listCustomerEntries(id, paging), [
-    ["Amount", (entry) => (entry.amount && entry.kind !== "order.shipped" ? money(entry.currency_amount ?? entry.amount, entry.currency) : ""), "number"],
+    ["Amount", (entry) => (entry.amount && !entry.shipment ? money(entry.currency_amount ?? entry.amount, entry.currency) : ""), "number"],
     ["Wallet change", (entry) => signed(entry.currency_delta ?? entry.delta, (size) => money(size, entry.currency)), "number"],
     ["Wallet balance", (entry) => money(entry.currency_balance ?? entry.balance ?? "0", entry.currency), "number"],
   ]);
+  const buttons = actionButtons({ seen: customer, read, changes: walletChanges, actions: () => [["Adjust wallet", adjust, "shop"]] });
   return [
-    heading(`Customer ${id}`, actionButtons({ seen: customer, read, changes: walletChanges, actions: () => [["Adjust wallet", adjust]] })),
+    heading(`Customer ${id}`, ...present(shopLink("customer", id)), toolbar(...buttons)),
     make("div", "card", facts("figures", balances)),
     card("Orders", [growingTable(list, orders)]),
     card("Statement", [entries]),

@@ -1,63 +1,124 @@
-// What has happened to an order, oldest first.
+// What has happened to an order and who did it, oldest first. Shipments and refunds are corrected from here.
 
-import type { Entry, Order, Refund } from "kassa-client";
+import type { Entry, Order, Refund, Shipment, VoidedShipment } from "kassa-client";
 import { make } from "../../dom";
+import { actionButtons, type Subject } from "../actions/dialog";
+import { orderSubject } from "../actions/order";
+import { refundCorrections } from "../actions/refund-corrections";
+import { shipmentCorrections } from "../actions/shipment-corrections";
+import { slipPath } from "../addresses";
 import { money } from "../amounts";
 import { kassa } from "../api";
 import { showTime } from "../dates";
-import { muted, present } from "../widgets";
-import { listUnits, unitCount } from "../wording";
+import { hasLevel4 } from "../settings";
+import { link, muted, paragraphs, present, toolbar } from "../widgets";
+import { describeUnits, plural, unitCount } from "../wording";
 
 /** How far back the customer's statement is searched. */
 const STATEMENT_PAGES_MAX = 8;
 const STATEMENT_PAGE_SIZE = 250;
+/** A step with more lines shows them on request. */
+const LINES_UNFOLDED_MAX = 2;
 
-interface Step { time: string; title: string; details?: string[] }
+interface Step { time: string; title: string; actor?: string | null; units?: string[]; details?: string[]; isVoided?: boolean; controls?: Node[] }
 
 export async function history(order: Order) {
+  const entries = await laterEntries(order);
   const wasPaidAtOnce = order.paid_at === order.created_at;
   const steps = present<Step>(
     { time: order.created_at, title: wasPaidAtOnce ? "Placed and paid" : "Placed" },
     !wasPaidAtOnce && order.paid_at && { time: order.paid_at, title: "Paid" },
-    ...order.shipments.map(({ time, lines, reference }) => ({
-      time,
-      title: `Shipped ${unitCount(lines)}`,
-      details: present(listUnits(order, lines), reference && `Tracking number: ${reference}`),
-    })),
-    ...order.refunds.map((refund) => refundStep(order, refund)),
+    ...(order.voided_shipments ?? []).flatMap((shipment) => voidedShipmentSteps(order, shipment, entries)),
+    ...order.shipments.map((shipment) => shipmentStep(order, shipment, entries)),
+    ...order.refunds.flatMap((refund) => refundSteps(order, refund, entries)),
+    ...entries.map((entry) => entryStep(order, entry)),
   );
-  // Each step raises the order's version by one. The missing steps, such as an expiry, are only in the customer's statement.
-  const statement = kassa().listCustomerEntries(order.customer, { limit: STATEMENT_PAGE_SIZE }).pages();
-  for (let pages = 0; steps.length < order.version && pages < STATEMENT_PAGES_MAX; pages++) {
-    const { done, value: page } = await statement.next();
-    if (done) break;
-    steps.push(...present(...page.data.map((entry) => entry.order?.ref === order.ref && holdStep(order, entry))));
-  }
-  const items = steps.sort((a, b) => Date.parse(a.time) - Date.parse(b.time)).map(({ time, title, details = [] }) =>
-    make("li", "", make("b", "", title), make("small", "", showTime(time)), ...details.map((detail) => make("p", "", detail))));
-  return present<Node>(make("ol", "history", ...items), steps.length < order.version && muted("Some changes of the hold are too old to show."));
+  return present<Node>(
+    make("ol", "history", ...steps.sort((a, b) => Date.parse(a.time) - Date.parse(b.time)).map(showStep)),
+    entries.length < order.version - 1 && muted("Some changes, or who made them, are too far back in the customer's statement to show."),
+  );
 }
 
-function refundStep(order: Order, refund: Refund): Step {
+/** The entry of each version after the order's first. Only entries name actors, and steps such as an expiry. */
+async function laterEntries({ customer, ref, version }: Order) {
+  const entries: Entry[] = [];
+  const statement = kassa().listCustomerEntries(customer, { limit: STATEMENT_PAGE_SIZE }).pages();
+  for (let pages = 0; entries.length < version - 1 && pages < STATEMENT_PAGES_MAX; pages++) {
+    const { done, value: page } = await statement.next();
+    if (done) break;
+    entries.push(...page.data.filter(({ order }) => order?.ref === ref && order.version > 1 && order.version <= version));
+  }
+  return entries.reverse();
+}
+
+const showStep = ({ time, title, actor, units = [], details = [], isVoided, controls = [] }: Step) =>
+  make("li", isVoided ? "voided" : "",
+    make("b", "", isVoided ? make("s", "", title) : title),
+    make("small", "", showTime(time), ...present(actor && ` by ${actor}`)),
+    units.length > LINES_UNFOLDED_MAX
+      ? make("details", "", make("summary", "", plural(units.length, "line")), ...paragraphs(units))
+      : make("div", "", ...paragraphs(units)),
+    ...paragraphs(details),
+    toolbar(...controls));
+
+const correctionButtons = (order: Order, actions: Subject<Order>["actions"]) => (hasLevel4() ? actionButtons(orderSubject(order, actions), "small") : []);
+
+const shipmentActor = (entries: Entry[], id: string, kind: string) => entries.find((entry) => entry.shipment === id && entry.kind === kind)?.actor;
+
+const shipmentStep = (order: Order, shipment: Shipment, entries: Entry[]): Step => ({
+  time: shipment.time,
+  title: `Shipped ${unitCount(shipment.lines)}`,
+  actor: shipmentActor(entries, shipment.id, "order.shipped"),
+  units: describeUnits(order, shipment.lines, Infinity),
+  details: present(shipment.reference && `Tracking number: ${shipment.reference}`),
+  controls: [...correctionButtons(order, shipmentCorrections(shipment)), link("Parcel's slip", slipPath(order.ref), { shipment: shipment.id })],
+});
+
+const voidedShipmentSteps = (order: Order, { voided, ...shipment }: VoidedShipment, entries: Entry[]): Step[] => [
+  { ...shipmentStep(order, shipment, entries), isVoided: true, controls: [] },
+  {
+    time: voided.time,
+    title: `Voided the shipment of ${unitCount(shipment.lines)}`,
+    actor: shipmentActor(entries, shipment.id, "order.shipment_voided"),
+    details: [`Reason: ${voided.reason}`],
+  },
+];
+
+function refundSteps(order: Order, refund: Refund, entries: Entry[]): Step[] {
   const show = (amount: string) => money(amount, order.currency);
-  return {
+  const { voided, settled_amount = "0" } = refund;
+  const actor = (isVoid: boolean) => entries.find((entry) => entry.refund === refund.id && (entry.kind === "order.refund_voided") === isVoid)?.actor;
+  const amount = show((voided ?? refund).amount);
+  const controls = correctionButtons(order, refundCorrections(order.refunds.indexOf(refund)));
+  const step = {
     time: refund.time,
-    title: refund.unshipped ? `Cancelled ${unitCount(refund.lines)} for ${show(refund.amount)}` : `Refunded ${show(refund.amount)}`,
+    title: refund.unshipped ? `Cancelled ${unitCount(refund.lines)} for ${amount}` : `Refunded ${amount}`,
+    actor: actor(false),
+    units: describeUnits(order, refund.lines, Infinity),
     details: present(
-      listUnits(order, refund.lines),
       refund.external_amount !== "0" && `${show(refund.external_amount)} for the shop's program to pay to the card`,
       refund.wallet_amount !== "0" && `${show(refund.wallet_amount)} to the wallet`,
+      settled_amount !== "0" && "Already given back by the provider",
+      refund.reference && `Provider's reference: ${refund.reference}`,
       refund.reason && `Reason: ${refund.reason}`,
     ),
   };
+  if (!voided) return [{ ...step, controls }];
+  return [
+    // A void takes back only the money, so a cancellation still stands.
+    { ...step, isVoided: !refund.unshipped },
+    { time: voided.time, title: `Voided the refund of ${amount}`, actor: actor(true), details: [`Reason: ${voided.reason}`], controls },
+  ];
 }
 
-function holdStep(order: Order, { kind, time, expires_at }: Entry): Step | null {
+/** A step that the order itself does not show. */
+function entryStep(order: Order, { kind, time, actor, expires_at, shipment_reference }: Entry): Step | null {
   switch (kind) {
     case "order.extended": return { time, title: "Hold extended", details: [`Until ${showTime(expires_at!)}`] };
     case "order.released": return { time, title: order.replaced_by ? `Replaced by order ${order.replaced_by}` : "Hold released" };
     case "order.expired": return { time, title: "Hold expired" };
     case "order.paid": return order.paid_at ? null : { time, title: "Paid" };
+    case "order.shipment_tracked": return { time, title: "Added a tracking number", actor, details: present(shipment_reference) };
     default: return null;
   }
 }

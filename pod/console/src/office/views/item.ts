@@ -1,27 +1,32 @@
-// One item: its prices, its units at each location, and the statement of one location.
+// One item: its prices, its units at each location, its open orders, and the statement of one location.
 
-import type { Item, Location } from "kassa-client";
+import type { Item, Location, Order } from "kassa-client";
 import { count, make } from "../../dom";
 import { itemChanges } from "../actions/changes";
-import { type Action, actionButtons } from "../actions/dialog";
-import { putOnSale, receive, recount, reprice, takeOffSale, transfer } from "../actions/item";
+import { actionButtons, type Offer } from "../actions/dialog";
+import { putOnSale, receive, recount, rename, reprice, takeOffSale, transfer } from "../actions/item";
 import { exact, money } from "../amounts";
 import { itemPath } from "../addresses";
 import { kassa } from "../api";
+import { itemName } from "../names";
+import { unitsToShip } from "../pricing";
+import { hasLevel4 } from "../settings";
 import { mistypedRecall, unpayablePrice } from "../warnings";
-import { badge, card, type Column, type Fact, facts, heading, link, present, table, tabs, warningNotes } from "../widgets";
+import { badge, card, type Column, type Fact, facts, growingTable, heading, link, present, table, tabs, toolbar, warningNotes } from "../widgets";
 import { locationName, locationsOf, pricesOf, totalUnits } from "../wording";
+import { CUSTOMER, FILTERS, ID, PLACED } from "./order-list";
 import { signed, statement } from "./statement";
 
 const UNITS: [string, keyof Location][] = [["Available", "available"], ["In checkout", "reserved"], ["Held", "held"], ["To pack", "committed"], ["On hand", "on_hand"]];
 
 const actions = (item: Item) =>
-  present<[string, Action<Item>]>(
-    ["Receive", receive],
-    ["Count", recount],
-    locationsOf(item).length > 1 && ["Transfer", transfer],
-    ["Change price", reprice],
-    item.for_sale ? ["Take off sale", takeOffSale] : ["Put on sale", putOnSale],
+  present<Offer<Item>>(
+    ["Receive", receive, "warehouse"],
+    ["Count", recount, "warehouse"],
+    locationsOf(item).length > 1 && ["Transfer", transfer, "warehouse"],
+    ["Change price", reprice, "shop"],
+    hasLevel4() && ["Change name", rename, "shop"],
+    item.for_sale ? ["Take off sale", takeOffSale, "shop"] : ["Put on sale", putOnSale, "shop"],
   );
 
 export async function itemView(sku: string, location: string) {
@@ -44,10 +49,21 @@ export async function itemView(sku: string, location: string) {
   const links = locations.map(([id]) => link(locationName(id), path, { location: id }));
   const buttons = actionButtons({ seen: item, read, changes: itemChanges, actions });
   return [
-    heading(`Item ${sku}`, item.for_sale ? badge("On sale", "good") : badge("Off sale", "bad"), buttons),
+    heading(item.name ? itemName(item) : `Item ${sku}`, item.for_sale ? badge("On sale", "good") : badge("Off sale", "bad"), toolbar(...buttons)),
     ...warningNotes([!item.for_sale && mistypedRecall(item), ...[...pricesOf(item)].map(([currency, price]) => unpayablePrice(exact(price), currency))]),
     make("div", "card", figures),
     card("Stock", [table([["Location", ([id]) => locationName(id)], ...numbers], locations)]),
+    ...present(hasLevel4() && make("div", "thirds", openOrders(sku, "pack"), openOrders(sku, "holds"))),
     card("Statement", [entries], ...present(links.length > 1 && tabs("Location", links, locations.findIndex(([id]) => id === location)))),
   ];
+}
+
+function openOrders(sku: string, show: keyof typeof FILTERS) {
+  const { title, list } = FILTERS[show];
+  const units = (order: Order) =>
+    order.lines
+      .filter((line) => line.sku === sku && line.stock)
+      .reduce((total, line) => total + (order.state === "held" ? line.quantity : unitsToShip(order, line)), 0);
+  const columns: Column<Order>[] = [ID, PLACED, CUSTOMER, ["Units", (order) => count(units(order)), "number"]];
+  return card(title, [growingTable({ ...list({ sku, order: "oldest" }), pageSize: 10, columns })]);
 }

@@ -1,12 +1,19 @@
 // How orders look in a list.
 
 import type { FindOrdersQuery, Order } from "kassa-client";
-import { make } from "../../dom";
+import { count, make } from "../../dom";
 import { money } from "../amounts";
 import { customerPath, orderPath } from "../addresses";
 import { kassa } from "../api";
 import { showTime } from "../dates";
-import { badge, type Column, link, type List, present, type Tone } from "../widgets";
+import { learnNames } from "../names";
+import { unshippedUnits } from "../pricing";
+import { hasLevel4 } from "../settings";
+import { badge, type Column, link, type List, paragraphs, present, type Tone } from "../widgets";
+import { describeUnits, totalQuantity } from "../wording";
+
+/** The list to pack names so many lines of each parcel. */
+const LINES_NAMED = 2;
 
 const STATUSES: Record<string, [string, Tone]> = {
   held: ["Unpaid", "warn"],
@@ -29,12 +36,16 @@ export const status = (order: Order) =>
 
 export const ID: Column<Order> = ["Order", (order) => link(order.id, orderPath(order.ref))];
 export const CUSTOMER: Column<Order> = ["Customer", (order) => link(order.customer, customerPath(order.customer))];
+export const PLACED: Column<Order> = ["Placed", (order) => showTime(order.created_at), "time"];
+const STATUS: Column<Order> = ["Status", status, "status"];
+const CONTENTS: Column<Order> = ["Contents", (order) => make("div", "", ...paragraphs(describeUnits(order, unshippedUnits(order), LINES_NAMED))), "contents"];
+const TO_PACK: Column<Order> = ["Units", (order) => count(totalQuantity(unshippedUnits(order))), "number"];
 export const TOTAL: Column<Order> = ["Total", (order) => money(order.total, order.currency), "number"];
 
 export const orderList = (query: FindOrdersQuery): List<Order> => ({
   source: (paging) => kassa().findOrders({ ...query, ...paging }),
   pageSize: 25,
-  columns: [ID, ["Placed", (order) => showTime(order.created_at), "time"], CUSTOMER, ["Status", status, "status"], TOTAL],
+  columns: [ID, PLACED, CUSTOMER, STATUS, TOTAL],
   ifEmpty: "No orders.",
   ifTruncated: "Older orders may be missing, because kassa is still indexing them.",
 });
@@ -44,9 +55,22 @@ export function ordersOf(customer: string): List<Order> {
   return { ...list, source: (paging) => kassa().listOrders(customer, paging), pageSize: 10, columns: list.columns.filter((column) => column !== CUSTOMER) };
 }
 
+/** Below level 4, kassa lists only the newest orders first. */
+export const parcelQuery = (): FindOrdersQuery => ({ fulfilment: "open", order: hasLevel4() ? "oldest" : undefined });
+
+const parcelList = (query: FindOrdersQuery): List<Order> => ({ ...orderList({ ...parcelQuery(), ...query }), ifEmpty: "Nothing to pack." });
+
+const holdList = (query: FindOrdersQuery): List<Order> => ({ ...orderList({ state: "held", ...query }), ifEmpty: "No order is awaiting payment." });
+
+/** Makes a list show what there is to pack, instead of money. */
+export const WITH_CONTENTS: Pick<List<Order>, "prepare" | "columns"> = {
+  prepare: (orders) => learnNames(orders.flatMap((order) => unshippedUnits(order).slice(0, LINES_NAMED).map(({ line }) => order.lines[line]!))),
+  columns: [ID, PLACED, CONTENTS, CUSTOMER, STATUS, TO_PACK],
+};
+
 /** The filters of the Orders view, by the value of `show` in its address. */
 export const FILTERS = {
-  all: { title: "All", query: {}, ifEmpty: "No orders." },
-  pack: { title: "Parcels to pack", query: { fulfilment: "open" }, ifEmpty: "Nothing to pack." },
-  holds: { title: "Open holds", query: { state: "held" }, ifEmpty: "No order is awaiting payment." },
-} as const;
+  all: { title: "All", list: orderList },
+  pack: { title: "Parcels to pack", list: parcelList },
+  holds: { title: "Open holds", list: holdList },
+};

@@ -2,27 +2,30 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
-import { orderChanges } from "../actions/changes";
-import { type Action, actionButtons } from "../actions/dialog";
-import { release, ship } from "../actions/order";
+import { actionButtons, type Offer } from "../actions/dialog";
+import { orderSubject, readOrder, release, shipping } from "../actions/order";
 import { cancel, refund } from "../actions/refund";
+import { settle } from "../actions/refund-corrections";
 import { exact, money, sum } from "../amounts";
-import { customerPath, itemPath } from "../addresses";
-import { kassa } from "../api";
+import { customerPath, slipPath } from "../addresses";
 import { showTime } from "../dates";
-import { amountLeft, unitsToReturn, unitsToShip } from "../pricing";
-import { button, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, present, table } from "../widgets";
+import { amountLeft, settleable, unitsToReturn, unitsToShip, unshippedUnits } from "../pricing";
+import { hasLevel4, shopLink } from "../settings";
+import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, present, table, toolbar } from "../widgets";
 import { history } from "./history";
+import { itemCell } from "./items";
 import { status } from "./order-list";
 
 /** More lines would push the sums and the history out of sight. */
 const LINES_SHOWN = 15;
 
 export async function orderView(ref: string) {
-  const read = () => kassa().getOrderByRef(ref);
-  const order = await read();
+  const order = await readOrder(ref);
+  const slip = present(unshippedUnits(order).length > 0 && buttonLink("Packing slip", slipPath(ref)));
+  const links = present(shopLink("order", order.id), shopLink("customer", order.customer));
   return [
-    heading(`Order ${order.id}`, status(order), actionButtons({ seen: order, read, changes: orderChanges, actions })),
+    heading(`Order ${order.id}`, status(order), toolbar(...actionButtons(orderSubject(order, actions)), ...slip)),
+    make("p", "links", ...links),
     make("div", "with-aside",
       card("Lines", order.lines.length ? [lines(order), sums(order)] : [empty("The order was released before any purchase arrived.")]),
       make("div", "stack", card("Customer and payment", [details(order)]), card("History", [deferred(() => history(order))]))),
@@ -30,13 +33,13 @@ export async function orderView(ref: string) {
 }
 
 function actions(order: Order) {
-  const hasUnshipped = order.lines.some((line) => unitsToShip(order, line));
   const isRefundable = order.state === "paid" && (amountLeft(order) > 0n || order.lines.some((line) => unitsToReturn(order, line)));
-  return present<[string, Action<Order>]>(
-    hasUnshipped && ["Ship", ship],
-    hasUnshipped && ["Cancel", cancel],
-    isRefundable && ["Refund", refund],
-    order.state === "held" && ["Cancel", release],
+  return present<Offer<Order>>(
+    ...shipping(order),
+    unshippedUnits(order).length > 0 && ["Cancel", cancel, "shop"],
+    isRefundable && ["Refund", refund, "shop"],
+    isRefundable && hasLevel4() && settleable(order) > 0n && ["Record chargeback", settle, "shop"],
+    order.state === "held" && ["Cancel", release, "shop"],
   );
 }
 
@@ -50,11 +53,8 @@ function lines(order: Order) {
     const units = { "to pack": unitsToShip(order, line), shipped: line.shipped, cancelled: line.cancelled, refunded: line.refunded - line.cancelled };
     return Object.entries(units).filter(([, number]) => number).map(([state, number]) => `${count(number)} ${state}`).join(", ");
   };
-  const item = (line: OrderLine) =>
-    make("div", "", line.stock ? link(line.sku, itemPath(line.sku)) : line.sku,
-      make("small", "", present(line.location, progress(line)).join(" · ")));
   const columns: Column<OrderLine>[] = [
-    ["Item", item],
+    ["Item", (line) => itemCell(line, line.location ?? "", progress(line))],
     ["Units", (line) => count(line.quantity), "number"],
     ["Price", (line) => money(line.unit_price, order.currency), "number"],
     ["Discount", (line) => unlessZero(-discount(line)), "number"],

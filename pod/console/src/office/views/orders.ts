@@ -4,23 +4,25 @@ import { make } from "../../dom";
 import { dayAfter, startOf } from "../dates";
 import { field, form, input } from "../fields";
 import { deferred, go, heading, link, present, readPage, showPage, tabs, toolbar } from "../widgets";
-import { FILTERS, orderList } from "./order-list";
+import { FILTERS, parcelQuery, WITH_CONTENTS } from "./order-list";
 
 export function ordersView(parameters: URLSearchParams) {
   const { show, from = "", to = "", cursor } = Object.fromEntries(parameters);
   const filters = Object.entries(FILTERS);
   const current = Math.max(0, filters.findIndex(([name]) => name === show));
-  const [, { query, ifEmpty }] = filters[current]!;
+  const [, filter] = filters[current]!;
+  const isOldestFirst = show === "pack" && parcelQuery().order === "oldest";
   const [first, last] = [input({ type: "date", value: from }), input({ type: "date", value: to })];
   const apply = () => go("orders", { show, from: first.value, to: last.value });
   const results = deferred(async () => {
     if (to && from > to) throw new Error("The first day is after the last day.");
     const times = { from: from ? startOf(from).toISOString() : null, to: to ? startOf(dayAfter(startOf(to), 1)).toISOString() : null };
-    const list = { ...orderList({ ...query, ...times }), ifEmpty: from || to ? "No such orders on these days." : ifEmpty };
+    const list = { ...filter.list(times), ...(show === "pack" && WITH_CONTENTS) };
+    if (from || to) list.ifEmpty = "No such orders on these days.";
     const page = await readPage(list, cursor || null);
     const pages = present(
-      cursor && link("Newest orders", "orders", { show, from, to }),
-      page.has_more && link("Older orders", "orders", { show, from, to, cursor: page.cursor }),
+      cursor && link(isOldestFirst ? "Oldest orders" : "Newest orders", "orders", { show, from, to }),
+      page.has_more && link(isOldestFirst ? "Newer orders" : "Older orders", "orders", { show, from, to, cursor: page.cursor }),
     );
     return [...showPage(list, page), toolbar(...pages)];
   });

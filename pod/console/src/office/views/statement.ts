@@ -5,7 +5,7 @@ import { make } from "../../dom";
 import { money } from "../amounts";
 import { orderPath } from "../addresses";
 import { showTime } from "../dates";
-import { type Column, growingTable, link, type List } from "../widgets";
+import { type Column, growingTable, link, type List, present } from "../widgets";
 
 const KINDS: Record<string, string> = {
   "customer.opened": "Customer created",
@@ -16,8 +16,12 @@ const KINDS: Record<string, string> = {
   "order.released": "Hold released",
   "order.expired": "Hold expired",
   "order.shipped": "Order shipped",
+  "order.shipment_tracked": "Tracking number added",
+  "order.shipment_voided": "Shipment voided",
   "order.refunded": "Refund",
   "order.credited": "Refund",
+  "order.refund_settled": "Given back by the provider",
+  "order.refund_voided": "Refund voided",
   "cart.prepaid": "Cart prepaid",
   "cart.paid": "Cart paid",
   "cart.cancelled": "Cart cancelled",
@@ -30,6 +34,7 @@ const KINDS: Record<string, string> = {
   "stock.sold": "Sold",
   "stock.committed": "Sold, to pack",
   "stock.shipped": "Shipped",
+  "stock.unshipped": "Shipment voided",
   "stock.returned": "Returned",
   "stock.written_off": "Written off",
 };
@@ -41,6 +46,7 @@ export const statement = (source: List<Entry>["source"], numbers: Column<Entry>[
     columns: [
       ["Event", (entry) => make("div", "", KINDS[entry.kind] ?? entry.kind, make("small", "", detail(entry)))],
       ["Time", (entry) => showTime(entry.time), "time"],
+      ["By", (entry) => entry.actor ?? ""],
       ["Order", ({ order, cart }) => (order ? link(order.id, orderPath(order.ref)) : (cart ?? ""))],
       ...numbers,
     ],
@@ -54,8 +60,11 @@ export function signed(delta: string | null, show: (size: string) => string) {
   return delta.startsWith("-") ? `−${show(delta.slice(1))}` : `+${show(delta)}`;
 }
 
-function detail({ kind, item, price, reason }: Entry) {
-  if (item) return [item.for_sale ? "On sale" : "Off sale", ...Object.entries(item.prices).map(([currency, price]) => money(price, currency))].join(" · ");
+function detail({ kind, item, price, reason, shipment_reference }: Entry) {
+  if (item) {
+    const prices = Object.entries(item.prices).map(([currency, price]) => money(price, currency));
+    return present(item.name, item.for_sale ? "On sale" : "Off sale", ...prices).join(" · ");
+  }
   if (kind === "item.repriced") return money(price!, null);
-  return kind.endsWith(".opened") ? "" : (reason ?? "");
+  return kind.endsWith(".opened") ? "" : (reason ?? shipment_reference ?? "");
 }

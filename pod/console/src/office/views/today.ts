@@ -3,14 +3,13 @@
 import type { Item } from "kassa-client";
 import { count, make } from "../../dom";
 import { type Currency, currencyName, exact, money } from "../amounts";
-import { itemPath } from "../addresses";
 import { kassa } from "../api";
 import { dayAfter, showTime, ZONE } from "../dates";
 import { field, form, quantityInput } from "../fields";
-import { button, card, deferred, empty, facts, go, growingTable, heading, link, muted, present, type Query, readPage, refresh, showPage, tabs, toolbar } from "../widgets";
-import { totalUnits } from "../wording";
+import { button, card, deferred, empty, type Fact, facts, go, growingTable, heading, link, muted, present, type Query, readPage, refresh, showPage, tabs, toolbar } from "../widgets";
 import { type DaySums, salesChart } from "./chart";
-import { CUSTOMER, FILTERS, ID, orderList, TOTAL } from "./order-list";
+import { AVAILABLE, ITEM } from "./items";
+import { CUSTOMER, FILTERS, ID, TOTAL } from "./order-list";
 
 const DAYS = 30;
 const ROWS_SHOWN = 5;
@@ -30,7 +29,7 @@ async function sales(query: Query) {
   const report = await kassa().reportSales({ from: days[0], to: days.at(-1), zone: ZONE });
   const warning = report.truncated && make("p", "note warn", "These sums are incomplete, because kassa is still indexing older orders.");
   const rowsOf = (currency: Currency) => days.map((day) =>
-    report.data.find((row) => row.day === day && row.currency === currency) ?? { day, currency, orders: 0, sales: "0", tax: "0", refunds: "0" });
+    report.data.find((row) => row.day === day && row.currency === currency) ?? { day, currency, orders: 0, sales: "0", tax: "0", refunds: "0", voided_refunds: "0" });
   const orders = (currency: Currency) => rowsOf(currency).reduce((total, row) => total + row.orders, 0);
   const currencies = [...new Set(report.data.map((row) => row.currency))].sort((a, b) => orders(b) - orders(a));
   if (!currencies.length) return present(warning, card("Sales", [empty(`No sales or refunds in the last ${DAYS} days.`)]));
@@ -43,24 +42,24 @@ async function sales(query: Query) {
   );
 }
 
-const sums = ({ currency, sales, refunds, orders }: DaySums) =>
-  facts("figures", [
+const sums = ({ currency, sales, refunds, voided_refunds = "0", orders }: DaySums) =>
+  facts("figures", present<Fact>(
     [currency ? `Sales in ${currency}` : "Sales", money(sales, currency)],
     ["Refunds", money(refunds, currency)],
-    ["After refunds", money(exact(sales) - exact(refunds), currency)],
+    voided_refunds !== "0" && ["Voided refunds", money(voided_refunds, currency)],
+    ["After refunds", money(exact(sales) - exact(refunds) + exact(voided_refunds), currency)],
     ["Paid orders", count(orders)],
-  ]);
+  ));
 
 function openOrders(show: keyof typeof FILTERS) {
-  const { title, query, ifEmpty } = FILTERS[show];
-  const list = { ...orderList(query), columns: [ID, CUSTOMER, TOTAL], ifEmpty };
+  const list = { ...FILTERS[show].list({}), columns: [ID, CUSTOMER, TOTAL] };
   const all = toolbar();
-  const newest = deferred(async () => {
+  const first = deferred(async () => {
     const page = await readPage(list);
     if (page.data.length) all.append(link(`See all ${page.data.length}${page.has_more ? "+" : ""}`, "orders", { show }));
     return showPage(list, { ...page, data: page.data.slice(0, ROWS_SHOWN) });
   });
-  return card(title, [newest], all);
+  return card(FILTERS[show].title, [first], all);
 }
 
 function lowStock(query: Query) {
@@ -69,7 +68,7 @@ function lowStock(query: Query) {
   const items = growingTable<Item>({
     source: (paging) => kassa().listItems({ ...paging, available_below }),
     pageSize: ROWS_SHOWN,
-    columns: [["Item", (item) => link(item.sku, itemPath(item.sku))], ["Available", (item) => count(totalUnits(item, "available")), "number"]],
+    columns: [ITEM, AVAILABLE],
     ifEmpty: "No item is running low.",
   });
   const apply = () => go("", { ...query, below: below.value });

@@ -1,0 +1,106 @@
+// Making the books follow the payment provider: recording money that the provider has given back, voiding a refund, and refunding
+// voided money again.
+
+import type { Order, Refund } from "kassa-client";
+import { path } from "kassa-client/transport";
+import { exact, min, money, parseAmount } from "../amounts";
+import { showTime } from "../dates";
+import { amountInput, field, noteInput } from "../fields";
+import { AGAIN, amountLeft, priceRefund, providerPart, settleable, splitRefund, taxLeft, unshippedUnits } from "../pricing";
+import { muted, present } from "../widgets";
+import { unitCount } from "../wording";
+import type { Draft, Offer } from "./dialog";
+import { put } from "./order";
+import { amountAndTax, checkTax, targetChoice, taxEffect, whoPays } from "./refund";
+
+export function settle(order: Order): Draft {
+  const show = (amount: bigint | string) => money(amount, order.currency);
+  const [typedAmount, typedTax, typedReference, reason] = [amountInput(true), amountInput(false), noteInput(), noteInput()];
+  const [most, toPack] = [settleable(order), unshippedUnits(order)];
+  return {
+    title: `Record a chargeback of order ${order.id}`,
+    fields: present<Node>(
+      muted("For money that the provider has already given back: a chargeback, or a refund in the provider's dashboard."),
+      field(`Amount (up to ${show(most)}, without fees)`, typedAmount),
+      order.tax !== "0" && field("Tax in the amount (optional)", typedTax),
+      field("Provider's reference (optional)", typedReference),
+      field("Reason (optional, no personal data)", reason),
+    ),
+    plan(id) {
+      const [amount, reference] = [parseAmount(typedAmount.value, order.currency), typedReference.value.trim() || undefined];
+      if (!amount || amount > most) throw new Error(`Enter an amount above zero, and up to ${show(most)}.`);
+      const tax = typedTax.value.trim() ? parseAmount(typedTax.value, order.currency) : priceRefund(order, [], amount).tax;
+      checkTax(order, amount, tax);
+      const twin = order.refunds.findLast((refund) => !refund.voided && (refund.reference === reference || providerPart(refund) === amount));
+      return {
+        ...put(order, `refunds/${id}`, { ...amountAndTax(order, amount, tax), settled: true, reference, reason: reason.value.trim() || "Recorded in the office" }),
+        question: `Record that the provider has given back ${show(amount)}?`,
+        warnings: [
+          !!twin && `A refund of ${show(twin.amount)} was recorded on ${showTime(twin.time)}. Check that this is not the same money.`,
+          toPack.length > 0 && `The order stays on the list to pack with ${unitCount(toPack)}. Use Cancel to stop that parcel.`,
+        ],
+        effects: present("The amount counts as refunded. The shop's program pays nothing.", taxEffect(order, tax)),
+        done: `Recorded that the provider has given back ${show(amount)}.`,
+      };
+    },
+  };
+}
+
+/** The corrections of the order's refund with this index. */
+export function refundCorrections(index: number) {
+  const voiding: Offer<Order> = ["Void refund", (order) => voidRefund(order, order.refunds[index]!), "shop"];
+  const repeating: Offer<Order> = ["Refund again", (order) => refundAgain(order, index), "shop"];
+  return (order: Order) => {
+    const { amount, voided } = order.refunds[index]!;
+    const owed = voided && !order.refunds.some(({ id }) => id.endsWith(AGAIN + index)) ? exact(voided.amount) : 0n;
+    return present(amount !== "0" && voiding, owed > 0n && owed <= amountLeft(order) && repeating);
+  };
+}
+
+function voidRefund(order: Order, refund: Refund): Draft {
+  const show = (amount: bigint | string) => money(amount, order.currency);
+  const [reason, byProvider] = [noteInput(true), providerPart(refund)];
+  return {
+    title: `Void a refund of order ${order.id}`,
+    warnings: [
+      byProvider > 0n &&
+        `A void recalls nothing from the provider. Go on only if the provider has finally failed to pay the ${show(byProvider)}, or has reversed ` +
+          "it, as when a dispute is won. Otherwise the customer keeps the money, and can be refunded a second time.",
+    ],
+    fields: [field("Reason (no personal data)", reason)],
+    plan: () => ({
+      method: "POST",
+      path: path`orders/${order.ref}/refunds/${refund.id}/void`,
+      body: { reason: reason.value.trim(), if_version: order.version },
+      question: `Void the refund of ${show(refund.amount)}?`,
+      effects: present(
+        "The money no longer counts as refunded, and can be refunded again.",
+        refund.wallet_amount !== "0" && `${show(refund.wallet_amount)} is taken out of the customer's wallet at once.`,
+        refund.lines.length > 0 && `The units stay ${refund.unshipped ? "cancelled" : "returned"}.`,
+      ),
+      done: `Voided the refund of ${show(refund.amount)}.`,
+    }),
+  };
+}
+
+function refundAgain(order: Order, index: number): Draft {
+  const voided = order.refunds[index]!.voided!;
+  const [amount, tax, shown] = [exact(voided.amount), min(exact(voided.tax), taxLeft(order)), money(voided.amount, order.currency)];
+  const [target, reason] = [targetChoice(order), noteInput()];
+  const later = order.refunds.slice(index).findLast((refund) => refund.amount !== "0");
+  return {
+    title: `Refund the voided ${shown} again`,
+    warnings: [!!later && `${money(later.amount, order.currency)} was refunded on ${showTime(later.time)}. Check that this is not the same money.`],
+    fields: [muted(`The reason for the void was: ${voided.reason}`), ...target.fields, field("Reason (optional, no personal data)", reason)],
+    plan(random) {
+      const [id, to] = [random + AGAIN + index, target.read()];
+      return {
+        id,
+        ...put(order, `refunds/${id}`, { ...amountAndTax(order, amount, tax), to, reason: reason.value.trim() || "Refunded again after a void" }),
+        question: `Refund ${shown}?`,
+        effects: present(taxEffect(order, tax), ...whoPays(order, splitRefund(order, amount, to === "wallet"))),
+        done: `Recorded a refund of ${shown}.`,
+      };
+    },
+  };
+}

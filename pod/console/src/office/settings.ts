@@ -1,0 +1,34 @@
+// What the pod tells the page: the cluster level, and the addresses of the shop's own pages.
+
+import type { Refused, Unavailable } from "kassa-client";
+import { make } from "../dom";
+import { kassa } from "./api";
+
+interface Settings {
+  level: number;
+  links: { order?: string | null; customer?: string | null };
+}
+
+let settings: Settings = { level: 3, links: {} };
+
+/** Level 4 has corrections, names of items, an order's `if_version`, and the filters `order` and `sku`. */
+export const hasLevel4 = () => settings.level >= 4;
+
+/** Asks again for each view until the cluster is upgraded. */
+export async function learnSettings() {
+  if (hasLevel4()) return;
+  settings = await kassa().request<Settings>("GET", "/office/settings").catch((error: Refused | Unavailable) => {
+    // During a rolling upgrade the request may reach a pod of release 0.3.0, which lacks the route.
+    if (error.status === 404) return settings;
+    throw error;
+  });
+}
+
+/** A link to the shop's own page for an order or a customer, if there is one. */
+export function shopLink(kind: keyof Settings["links"], id: string) {
+  const template = settings.links[kind];
+  // A browser resolves these two ids even if they are encoded, and would open another page.
+  if (!template || id === "." || id === "..") return null;
+  const href = template.replaceAll("{id}", encodeURIComponent(id));
+  return Object.assign(make("a", "external", `Open ${kind} in the shop`), { href, target: "_blank", rel: "noreferrer" });
+}

@@ -1,0 +1,66 @@
+// The list of items. kassa lists items unsorted, so the office reads a batch that holds most shops' whole range, and sorts that.
+
+import type { Item } from "kassa-client";
+import { count, make } from "../../dom";
+import { itemPath } from "../addresses";
+import { money } from "../amounts";
+import { kassa } from "../api";
+import { field, input } from "../fields";
+import { itemName, type Named, nameOf } from "../names";
+import { badge, button, type Child, type Column, empty, focusRow, heading, link, muted, present, table, toolbar } from "../widgets";
+import { alphabetically, plural, pricesOf, totalUnits } from "../wording";
+
+const BATCH_ITEMS = 5000;
+const PAGE_SIZE = 1000;
+const ROWS_SHOWN = 50;
+
+/** A link with the item's name. The SKU and the `notes` stand below. */
+export const itemCell = (item: Named & { stock?: boolean }, ...notes: string[]) => {
+  const text = nameOf(item) ?? item.sku;
+  return make("div", "", item.stock === false ? text : link(text, itemPath(item.sku)), make("small", "", present(nameOf(item) && item.sku, ...notes).join(" · ")));
+};
+
+export const ITEM: Column<Item> = ["Item", (item) => itemCell(item)];
+export const AVAILABLE: Column<Item> = ["Available", (item) => count(totalUnits(item, "available")), "number"];
+
+const COLUMNS: Column<Item>[] = [
+  ITEM,
+  ["Status", (item) => (item.for_sale ? "" : badge("Off sale", "bad")), "status"],
+  ["Price", (item) => [...pricesOf(item)].map(([currency, price]) => money(price, currency)).join(" · ")],
+  ["To pack", (item) => count(totalUnits(item, "committed")), "number"],
+  ["On hand", (item) => count(totalUnits(item, "on_hand")), "number"],
+  AVAILABLE,
+];
+
+export async function itemsView(cursor: string | null) {
+  const { items, next } = await readBatch(cursor);
+  items.sort((a, b) => alphabetically(a.sku, b.sku));
+  const [filter, total, box] = [input({}), Object.assign(muted(), { role: "status" }), make("div", "stack")];
+  const show = (rows: number) => {
+    const words = filter.value.toLowerCase().split(/\s+/);
+    const found = items.filter((item) => words.every((word) => itemName(item).toLowerCase().includes(word)));
+    const more = button("Show more", () => {
+      show(rows + ROWS_SHOWN);
+      focusRow(box, rows);
+    });
+    total.textContent = plural(found.length, "item");
+    box.replaceChildren(...present<Child>(found.length ? table(COLUMNS, found.slice(0, rows)) : empty("No items."), found.length > rows && make("div", "", more)));
+  };
+  filter.oninput = () => show(ROWS_SHOWN);
+  show(ROWS_SHOWN);
+  const batches = present(cursor && link("First items", "items"), next && link("Further items", "items", { cursor: next }));
+  return present<Node>(
+    heading("Items", toolbar(...batches)),
+    batches.length > 0 && make("p", "note warn", "The shop has too many items for one list. This list and its filter cover only a part of them."),
+    make("div", "card", make("div", "heading", total, make("div", "inline", field("Name or SKU", filter))), box),
+  );
+}
+
+async function readBatch(cursor: string | null) {
+  const items: Item[] = [];
+  for await (const page of kassa().listItems({ cursor, limit: PAGE_SIZE }).pages()) {
+    items.push(...page.data);
+    if (page.has_more && items.length >= BATCH_ITEMS) return { items, next: page.cursor };
+  }
+  return { items, next: null };
+}

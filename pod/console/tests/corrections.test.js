@@ -1,0 +1,115 @@
+// Correcting mistakes in the office. Every write reaches kassa twice, as after a lost answer.
+
+import assert from "node:assert/strict";
+import { beforeEach, test } from "node:test";
+import { act, confirm, hasNoWarning, loaded, loseAnswers, open, page, prepare, recorded, review, sell, useOffice, v1, warns, WRITES } from "./office.js";
+import { looksRight, press, shows } from "./shop.js";
+
+useOffice(["load", "shop"]);
+beforeEach(() =>
+  page.route(WRITES, async (route) => {
+    if (route.request().method() !== "GET") await route.fetch();
+    await route.fallback();
+  }));
+
+const units = (quantity) => [{ line: 0, quantity }];
+
+async function offers(buttons) {
+  await loaded();
+  assert.deepEqual(await page.locator(".history button").allTextContents(), buttons);
+}
+
+test("a refund that the provider failed to pay is voided, and refunded once more with its own tax", async () => {
+  const { order, customer } = await sell("failed", { ship: false });
+  await v1(`${order}/refunds/a%2Fb`, { lines: units(2), reason: "too small" });
+  await open(order);
+  await prepare("Void refund", { Reason: "the card is closed" }, "Void the refund of €23.36?");
+  await warns("A void recalls nothing from the provider.");
+  await looksRight(page, "office-void");
+  await confirm();
+  assert.equal((await v1(order)).refunded, "0");
+
+  await prepare("Refund again", { "Refund to": ["wallet"] }, "Refund €23.36?");
+  await hasNoWarning();
+  let isReloaded = false;
+  await loseAnswers(() => !isReloaded);
+  await Promise.all([page.waitForResponse("**/refunds/*"), press(page, "Confirm")]);
+  await page.reload();
+  isReloaded = true;
+  await recorded();
+  assert.deepEqual((await v1(order)).refunds.map((it) => [it.amount, it.tax]), [["0", "0"], ["23.36", "3.66"]]);
+  assert.deepEqual((await v1(customer)).balances, { EUR: "23.36" });
+  await shows(page, ".history", /Refunded €23.36.*by shop-1.*Voided the refund of €23.36.*by load-1.*the card is closed.*Refunded €23.36.*by load-1/);
+  await open("");
+  await shows(page, ".figures", "€75.00Refunds€46.72Voided refunds€23.36After refunds€51.64");
+
+  // The customer has spent some of the money, so this refund cannot be taken back.
+  await v1(`${customer}/adjustments/spent`, { delta: "-1", currency: "EUR", reason: "spent" });
+  await open(order);
+  await offers(["Void refund"]);
+  await looksRight(page, "office-corrected");
+  await prepare("Void refund", { Reason: "a mistake" }, "?");
+  await hasNoWarning();
+  await press(page, "Confirm");
+  await shows(page, "dialog .bad", "Nothing was recorded.");
+});
+
+test("a chargeback is recorded with nothing for the shop to pay, and later refunds allow for it", async () => {
+  await v1("customers/disputed", {});
+  await v1("customers/disputed/adjustments/gift", { delta: "25", currency: "EUR", reason: "gift" });
+  const { order } = await sell("disputed", { wallet_amount: "25" });
+  await open(order);
+  await prepare("Record chargeback", { Amount: "51" }, "Record a chargeback");
+  await shows(page, "dialog .bad", "up to €50.00");
+  await review({ Amount: "20", "Provider's reference": "dp_1" });
+  await warns("stays on the list to pack");
+  await confirm();
+  const { refunds } = await v1(order);
+  assert.deepEqual(refunds.map((it) => [it.settled_amount, it.external_amount, it.tax, it.reference]), [["20", "0", "2.93", "dp_1"]]);
+  await shows(page, ".history", /Already given back by the provider.*dp_1/);
+  await prepare("Record chargeback", { Amount: "20" }, "?");
+  await warns("Check that this is not the same money.");
+  await open(order);
+  await prepare("Cancel", {}, "refund €55.00?");
+  await shows(page, ".effects", /pays €30.00 to the card.*€25.00 goes to the customer's wallet/);
+});
+
+test("a shipment of the wrong order is voided, and a tracking number comes late", async () => {
+  const { order, item } = await sell("wrong");
+  await v1(`${order}/shipments/a%2Fb`, {});
+  await open(order);
+  await act("Void shipment", { Reason: "the wrong order" }, "Void the shipment of 6 units?");
+  const [{ fulfilment }, { on_hand, committed }] = [await v1(order), await v1(item)];
+  assert.deepEqual([fulfilment, on_hand, committed], ["open", 20, 6]);
+  await offers([]);
+  await act("Ship", {}, "Ship 6 units?");
+  await act("Add tracking number", { Tracking: "DHL-2" }, "DHL-2?");
+  assert.deepEqual((await v1(order)).shipments.map((it) => it.reference), ["DHL-2"]);
+  await offers(["Void shipment"]);
+  await shows(page, ".history", /Shipped.*by shop-1.*Voided the shipment.*by load-1.*Shipped.*by load-1.*Added a tracking number.*by load-1DHL-2/);
+  await open(item);
+  await shows(page, "#view tr", /^Shipment voided.*\+620$/);
+});
+
+test("a statement says who put money into a wallet", async () => {
+  const { customer } = await sell("lucky");
+  await open(customer);
+  await act("Adjust wallet", { Amount: "500", Reason: "a prize" }, "Add €500.00");
+  await shows(page, "#view tr", /^Wallet adjusted.*load-1.*\+€500.00/);
+});
+
+test("a shipment, a refund or a void that a cancellation overtakes on its way is refused", async () => {
+  const reason = { Reason: "a mistake" };
+  for (const [action, fields] of [["Ship", { Units: "1" }], ["Refund", { Amount: "1" }], ["Void shipment", reason], ["Void refund", reason]]) {
+    const { order } = await sell(action);
+    await v1(`${order}/shipments/first`, { lines: units(1) });
+    const { version } = await v1(`${order}/refunds/first`, { amount: "1", reason: "late" });
+    await open(order);
+    await prepare(action, fields, "?");
+    const cancel = () => v1(`${order}/refunds/overtaking`, { lines: units(1), unshipped: true, reason: "support" });
+    await page.route(`**/${order}/**`, (route) => cancel().then(() => route.fallback()));
+    await press(page, "Confirm");
+    await shows(page, "dialog", /Nothing was recorded.*Cancelled: 1/);
+    assert.equal((await v1(order)).version, version + 1, action);
+  }
+});

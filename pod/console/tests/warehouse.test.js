@@ -1,0 +1,121 @@
+// A packer's work in the office, with a token that has the right `warehouse`.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { act, confirm, loaded, OFFICE, open, page, prepare, sell, SHOP, shop, signIn, useOffice, v1, warns } from "./office.js";
+import { looksRight, press, shows } from "./shop.js";
+
+useOffice(["warehouse", "shop"], {
+  KASSA_OFFICE_ORDER_URL: "https://admin.test/orders/{id}",
+  KASSA_OFFICE_CUSTOMER_URL: "http://admin.test/?customer={id}",
+});
+
+const link = (name, tab = page) => tab.getByRole("link", { name });
+
+const texts = (selector) => page.locator(`#view ${selector}`).allTextContents();
+
+const place = (id, lines, terms) => v1(`customers/guest/orders/${id}`, { currency: "EUR", lines, payment: "external", ship: true, ...terms });
+
+test("parcels are listed oldest first, and Ship leads on to the next, and to a skipped one last", async () => {
+  for (const name of ["first", "second", "third"]) await sell(name);
+  await v1("items/second", { name: "Red mug" });
+  await open("orders?show=pack");
+  assert.deepEqual(await texts("td:first-child"), ["first", "second", "third"]);
+  await shows(page, "td", "6 × Red mug (second)");
+  await link("second").first().click();
+  for (const name of ["second", "third", "first"]) {
+    await shows(page, "h1", `Order ${name}`);
+    await act("Ship", {}, "Ship 6 units?");
+    await shows(page, "a:focus", "Next parcel");
+    if (name === "first") await looksRight(page, "office-next-parcel");
+    await page.keyboard.press("Enter");
+  }
+  await shows(page, ".empty", "Nothing to pack");
+});
+
+test("a packing slip has the name of every item to pack, and prints without prices or controls", async () => {
+  // One request looks up at most 128 names.
+  const skus = Array.from({ length: 130 }, (_, n) => `tin-${n}`);
+  const rows = skus.map((sku, n) => ({ sku, name: `Tea number ${n}`, prices: { EUR: "2" }, adjustment: { id: "first", delta: 9, reason: "new" } }));
+  for (const half of [rows.slice(0, 65), rows.slice(65)]) await v1("items", { rows: half }, "POST");
+  const { ref } = await place("long", skus.toReversed().map((sku) => ({ sku, quantity: 3 })));
+  await v1(`orders/${ref}/shipments/early`, { lines: [{ line: 129, quantity: 1 }], reference: "DHL-1" });
+  await open(`orders/${ref}`);
+  await link("Packing slip").click();
+  await shows(page, ".slip", "389 units on 130 lines");
+  assert.deepEqual(await texts("tbody tr"), rows.map(({ sku, name }, n) => `${n ? 3 : 2}${sku}${name}`));
+  await page.emulateMedia({ media: "print" });
+  const printed = await page.locator("body").innerText();
+  await page.emulateMedia({ media: null });
+  assert.match(printed, /^Packing slip for order long\s+Customer\s+guest[^€]*Order long$/);
+
+  await v1(`orders/${ref}/refunds/late`, { lines: [{ line: 0, quantity: 3 }], unshipped: true, reason: "support" });
+  await link("Back to the order").click();
+  await shows(page, "h1", /^Order long/);
+  await prepare("Ship", null, "Ship order long");
+  await page.keyboard.type("DHL-2\n");
+  await shows(page, "dialog", /Ship 386 units\?.*Tracking number: DHL-2/);
+  await warns("Do not pack from an older slip.");
+  await confirm();
+  await link("Parcel's slip").first().click();
+  await shows(page, ".slip", /1 unit on 1 line.*DHL-1.*Tea number 0/);
+});
+
+test("items are listed by SKU, and an item lists its open orders", async () => {
+  const [{ order }] = await Promise.all([sell("jar-10"), sell("jar-9")]);
+  await v1("items/jar-10", { name: "Plum jam" });
+  await v1(`${order}/shipments/part`, { lines: [{ line: 0, quantity: 2 }] });
+  await place("unpaid", [{ sku: "jar-10", quantity: 3 }], { hold_seconds: 3600 });
+  await link("Items").click();
+  await page.getByLabel("Name or SKU").fill("jar");
+  assert.deepEqual(await texts("td a"), ["jar-9", "Plum jam"]);
+  await page.getByLabel("Name or SKU").fill("JAM plum");
+  await page.locator("#view td a").click();
+  await shows(page, "h1", "Plum jam (jar-10)");
+  await loaded();
+  assert.deepEqual(await texts(".thirds :is(h2, td:first-child, td:last-child)"), ["Parcels to pack", "jar-10", "4", "Open holds", "unpaid", "3"]);
+});
+
+test("a packer sees only the actions of the warehouse, and may take them", async () => {
+  const { order, item, customer } = await sell("rights");
+  await v1(`${order}/shipments/part`, { lines: [{ line: 0, quantity: 1 }] });
+  await v1(`${order}/refunds/late`, { amount: "1", reason: "late" });
+  for (const [path, buttons] of [[customer, []], [item, ["Receive", "Count", "Transfer"]], [order, ["Ship", "Add tracking number", "Void shipment"]]]) {
+    await open(path);
+    assert.deepEqual(await texts("button"), buttons);
+  }
+  await shows(page, "#view-only", "Warehouse");
+  await act("Add tracking number", { Tracking: "DHL-3" }, "?");
+  await act("Void shipment", { Reason: "still here" }, "?");
+  await open(item);
+  await act("Receive", { Units: "2" }, "?");
+  await shows(page, "#view tr", /^Stock adjustedReceived.*warehouse-1/);
+  await prepare("Count", { Units: "5" }, "Count");
+  await shows(page, "dialog .bad", "Ask a colleague to stop the sale");
+});
+
+test("an order and a customer link to the shop's own pages, with encoded ids", async () => {
+  const [{ order, customer }, encoded] = [await sell("x/a b?#$&ü"), "x%2Fa%20b%3F%23%24%26%C3%BC"];
+  await open(order);
+  assert.equal(await link("Open order in the shop").getAttribute("href"), `https://admin.test/orders/${encoded}`);
+  await open(customer);
+  assert.equal(await link("Open customer in the shop").getAttribute("href"), `http://admin.test/?customer=${encoded}`);
+});
+
+test("open tabs share the token, which is gone after Sign out or with the last tab", async () => {
+  const first = await shop.visit(OFFICE, SHOP);
+  const browser = first.context();
+  await signIn(first, shop.tokens.shop);
+  const [second] = await Promise.all([browser.waitForEvent("page"), link("Orders", first).click({ modifiers: ["Control"] })]);
+  await shows(second, "h1", "Orders");
+  await press(second, "Sign out");
+  await shows(first, "h1", "Sign in");
+  await signIn(first, shop.tokens.warehouse);
+  await shows(second, "#view-only", "Warehouse");
+  await Promise.all([first.close(), second.close()]);
+  assert.deepEqual(await browser.storageState({ indexedDB: true }), { cookies: [], origins: [] });
+  const later = await browser.newPage();
+  await later.goto(OFFICE);
+  await shows(later, "h1", "Sign in");
+  await browser.close();
+});

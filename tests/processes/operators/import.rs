@@ -95,6 +95,23 @@ fn sell(port: u16, order: &str, sku: &str) {
 }
 
 #[test]
+fn names_change_only_with_the_flag() {
+    let shop = Shop::start();
+    let names = || ["MUG", "CUP"].map(|sku| shop.json(&format!("items/{sku}"))["name"].take());
+    let file = "sku,price,stock,name\nMUG,7,10,Mug\nCUP,3,5,Cup\n";
+    shop.import("opening", file, 0, "imported 2 items (2 new)");
+    assert_eq!(names(), [Value::Null, Value::Null]);
+    sell(shop.port(), "1", "MUG");
+    shop.import("opening --column=name=name", file, 0, "imported 2 items (0 new)");
+    let only_names = "sku,name\nMUG,Red mug\nCUP,\nPOT,Pot\n";
+    shop.import("names --column=name=name", only_names, 1, "imported 1 item (0 new); 1 row not imported");
+    assert_eq!(shop.item("MUG"), ["7", "9"]);
+    shop.import("again", file, 0, "imported 2 items (0 new)");
+    shop.import("again --currency=EUR", file, 0, "imported 2 items (0 new)");
+    assert_eq!(names(), ["Red mug", "Cup"]);
+}
+
+#[test]
 fn a_rerun_with_one_corrected_row_leaves_the_other_rows_alone() {
     let shop = Shop::start();
     shop.import("opening", "sku,price,stock\nMUG,7.25,10\nCUP,3,5\nPOT,x,1\n", 1, "");

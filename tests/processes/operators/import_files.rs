@@ -1,5 +1,6 @@
 //! How `kassa import` reads files. No test here needs a cluster.
 
+mod names;
 mod scopes;
 
 use clap::Parser;
@@ -24,7 +25,8 @@ fn read_with(flags: &str, file: impl AsRef<[u8]>) -> String {
         let scope =
             [row.currency.map(|it| format!(" in {it}")), row.location.as_ref().map(|it| format!(" at {it}"))];
         let scope = scope.map(Option::unwrap_or_default).concat();
-        format!("{}|{}{scope}\n", row.id, numbers.map(Option::unwrap_or_default).join("|"))
+        let name = row.name.as_ref().map(|it| format!(" called {it}")).unwrap_or_default();
+        format!("{}|{}{scope}{name}\n", row.id, numbers.map(Option::unwrap_or_default).join("|"))
     };
     match read(file.as_ref(), &options) {
         Ok((_, rows)) => rows.iter().map(line).collect(),
@@ -476,7 +478,7 @@ fn the_command_tells_a_wrong_file_from_wrong_use() {
     std::fs::write(&file, "sku,price\nA,1\n").unwrap();
     let summary = "the file has 1 item and no fault; nothing was imported\n";
     assert_eq!(printed(&mut import(&["--dry-run"])), (Some(0), summary.to_owned()));
-    for flags in [&["--dry-run", "--id", ".."][..], &["--dry-run", "--column", "name=x"]] {
+    for flags in [&["--dry-run", "--id", ".."][..], &["--dry-run", "--column", "colour=x"]] {
         assert_eq!(output(&mut import(flags)).status.code(), Some(2), "{flags:?}");
     }
     std::fs::write(&file, format!("sku,price\n{}", ",1\n".repeat(60))).unwrap();

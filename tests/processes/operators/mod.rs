@@ -16,5 +16,19 @@ mod tokens;
 mod torn_logs;
 mod webhooks;
 
+use kassa_contract::level::Level;
+use kassa_fabric::identity::Identity;
+use kassa_protocols::ids::PodId;
+use kassa_testkit::Plan;
+
 /// Nothing here depends on their number, and few move quickly.
 const FEW_SHARDS: &str = "--set=cluster.shards=4";
+
+/// Makes a new cluster start at `level`. A cluster forms at the lowest level in the ids of its disks.
+pub fn form_at(plan: &Plan, level: Level) {
+    let disk = level.tag(1 << 100);
+    let identity =
+        Identity { pod: PodId(0), disk, fixed: Default::default(), formed: None, level: Level::FIRST };
+    std::fs::create_dir_all(plan.data(0)).unwrap();
+    identity.persist(&plan.data(0)).unwrap();
+}

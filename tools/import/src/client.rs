@@ -114,9 +114,11 @@ impl Client {
             ..Request::post(path.to_owned(), key)
         };
         let reply = self.ask(&request).await?;
-        if reply.status == 400 && names_new_field(&reply) {
+        if reply.status == 400
+            && let Some(advice) = advise_on_new_field(&reply)
+        {
             bail!(
-                "the cluster answered 400: {}\ncurrencies and locations need cluster level 3: if a pod runs release 0.2.0, replace it, and run `kassa upgrade`",
+                "the cluster answered 400: {}\n{advice}, replace it, and run `kassa upgrade`",
                 reply.detail()
             );
         }
@@ -243,11 +245,16 @@ impl Client {
     }
 }
 
-/// Whether an error response complains about a field of the request that release 0.2.0 does not know.
-fn names_new_field(reply: &Reply) -> bool {
+/// If an error response complains about a field of the request that an older release does not know, says what the field needs.
+fn advise_on_new_field(reply: &Reply) -> Option<&'static str> {
     let problem: Value = serde_json::from_str(&reply.body).unwrap_or_default();
-    let field = problem["pointer"].as_str().and_then(|pointer| pointer.rsplit('/').next());
-    matches!(field, Some("prices" | "locations" | "location" | "currency"))
+    match problem["pointer"].as_str()?.rsplit('/').next()? {
+        "prices" | "locations" | "location" | "currency" => {
+            Some("currencies and locations need cluster level 3: if a pod runs release 0.2.0")
+        }
+        "name" => Some("names need cluster level 4: if a pod runs a release before 0.4.0"),
+        _ => None,
+    }
 }
 
 pub const fn path_of(kind: Kind) -> &'static str {

@@ -59,12 +59,16 @@ impl Handles {
         Some(if self.repeated_skus.contains(&sku) { sku } else { self.make_id(header, record) })
     }
 
+    /// The values of a variant's options, such as `Blue` and `XL`.
+    pub fn options(&self, header: &Header, record: &Record) -> Vec<String> {
+        let values = self.option_columns.iter().map(|column| text(header, record, column));
+        values.filter(|value| !value.is_empty() && value != NO_OPTION).collect()
+    }
+
     /// If the id is too long, its end is replaced by a hash of the whole id.
     pub fn make_id(&self, header: &Header, record: &Record) -> String {
-        let part = |column| text(header, record, column);
-        let values =
-            self.option_columns.iter().map(part).filter(|value| !value.is_empty() && value != NO_OPTION);
-        let id = std::iter::once(part(&self.column)).chain(values).collect::<Vec<_>>().join(":");
+        let handle = text(header, record, &self.column);
+        let id = std::iter::once(handle).chain(self.options(header, record)).collect::<Vec<_>>().join(":");
         if id.len() <= ID_BYTES_MAX {
             return id;
         }

@@ -53,7 +53,7 @@ impl Kind {
     fn has(self, field: Field) -> bool {
         self.fields().contains(&field)
             || field == Field::Currency
-            || (self, field) == (Self::Items, Field::Location)
+            || matches!((self, field), (Self::Items, Field::Location | Field::Name))
     }
 }
 
@@ -130,6 +130,8 @@ pub struct Header {
     /// The column of the items' prices or the customers' balances.
     pub amount: Option<Column>,
     pub stock: Option<Column>,
+    /// The column of the items' names. Only a flag selects it, since older releases ignored a column `name`.
+    pub name: Option<Column>,
     /// The columns of counts in Shopify's inventory export. They take the place of `stock`.
     pub inventory: Option<Inventory>,
     pub scope: ScopeColumns,
@@ -235,6 +237,7 @@ impl Header {
             options.named_currency().filter(|_| self.amount.is_some()).map(|it| format!("in {it}"));
         fields.extend(currency.or_else(|| Some(from(Field::Currency, self.scope.currency.as_ref()?))));
         fields.extend(self.scope.location.as_ref().map(|column| from(Field::Location, column)));
+        fields.extend(self.name.as_ref().map(|column| from(Field::Name, column)));
         format!("reading {}s{origin}: {}", self.kind.noun(), fields.join(", "))
     }
 }
@@ -314,8 +317,10 @@ impl<'a> Candidate<'a> {
         let inventory =
             if has_only_counts { self.counts_without_prices(&columns, stock.as_ref())? } else { None };
         let format = if inventory.is_some() { Format::Shopify } else { format };
-        let scope = self.scope_columns(amount.as_ref(), stock.as_ref())?;
-        let scope_columns = [&scope.currency, &scope.location].into_iter().flatten().count();
+        let scope = self.scope_columns(amount.as_ref(), stock.is_some() || inventory.is_some())?;
+        let name =
+            self.options.column(Field::Name).map_or(Ok(None), |name| self.column(Field::Name, name))?;
+        let further_columns = [&scope.currency, &scope.location, &name].into_iter().flatten().count();
         // `kassa export` writes the columns `id_check` and `version`. Look for them whatever format was detected, since an
         // edited export may no longer be recognized as one. But in a user's own table, "ID check" or "version" may mean
         // something else. So there `id_check` may differ only in letter case, and `version` counts only beside
@@ -333,6 +338,7 @@ impl<'a> Candidate<'a> {
             id,
             amount,
             stock,
+            name,
             inventory,
             scope,
             product_type: self.indexes("Type").first().copied(),
@@ -344,7 +350,7 @@ impl<'a> Candidate<'a> {
                 && self.separator == b','
                 && !marks.contains(&csv::ID_CHECK)
                 && self.record.cells == marks,
-            has_others: self.rank().1 > self.rank().0 + scope_columns,
+            has_others: self.rank().1 > self.rank().0 + further_columns,
         })
     }
 
@@ -375,7 +381,7 @@ impl<'a> Candidate<'a> {
         Ok((id, column(1)?, column(2)?))
     }
 
-    /// For a file of items that has no prices, checks that the file has stock counts instead. Returns the columns of those
+    /// For a file of items that has no prices, checks that the file has stock counts or names instead. Returns the columns of the
     /// counts if the file is Shopify's inventory export.
     fn counts_without_prices(
         &self,
@@ -386,15 +392,17 @@ impl<'a> Candidate<'a> {
         let inventory = Inventory::find(columns, stock.filter(|_| is_chosen))
             .filter(|_| self.layout.format == Format::Plain);
         let missing_price = || self.missing(Field::Price, self.wanted(self.layout)[1].1);
+        let may_have_prices = self.keys.iter().any(|key| key.contains("price"));
         match (inventory, stock) {
             (Some(Inventory::Locations(_)), _) if self.options.location.is_some() => Err(self.fault(
                 "the file has a column for each location; leave out --location, or choose a column with --column stock=NAME",
             )),
             (Some(inventory), _) => Ok(Some(inventory)),
+            (None, None) if self.options.column(Field::Name).is_some() && !may_have_prices => Ok(None),
             (None, None) => Err(missing_price()),
             // If a column has a name like "unit price", the user probably wants prices too, so do not silently import only the
             // counts.
-            (None, Some(stock)) if !is_chosen && self.keys.iter().any(|key| key.contains("price")) => {
+            (None, Some(stock)) if !is_chosen && may_have_prices => {
                 let flag = format!("--column stock={}", quote(&stock.name));
                 Err(missing_price().or_advise(&format!("give {flag} to import only the counts")))
             }
@@ -403,10 +411,8 @@ impl<'a> Candidate<'a> {
     }
 
     /// The columns of the currency and the location.
-    fn scope_columns(&self, amount: Option<&Column>, stock: Option<&Column>) -> Result<ScopeColumns, Fault> {
+    fn scope_columns(&self, amount: Option<&Column>, has_counts: bool) -> Result<ScopeColumns, Fault> {
         let options = self.options;
-        let has_only_counts = self.layout.kind == Kind::Items && amount.is_none();
-        let has_counts = has_only_counts || stock.is_some();
         if !has_counts && options.named_location().or(options.column(Field::Location)).is_some() {
             return Err(self.fault("a location is given, but the file has no column with the stock of items"));
         }

@@ -137,9 +137,7 @@ impl<'a> IdReader<'a> {
     /// begins with the quoted id.
     pub fn check_plausible(&self, id: &str, column: &Column, is_verbatim: bool) -> Result<(), String> {
         if self.is_encoding_guessed && !spelling::is_western(id) {
-            return Err("may be misread, since the file is not Unicode; \
-                        save it as UTF-8, or name its encoding as in --encoding windows-1252"
-                .to_owned());
+            return Err(spelling::MAY_BE_MISREAD.to_owned());
         }
         check_id(id)?;
         let repeats_header = (id == column.name).then_some("repeats the header; delete the row");

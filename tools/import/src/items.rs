@@ -1,4 +1,4 @@
-//! Writes the prices and the counts of items. Items with a named currency or location are passed on to `listings`.
+//! Writes the prices and the counts of items. Items with a name, or a named currency or location, are passed on to `listings`.
 //!
 //! A row of `kassa export` has an item's count and version. If the item has changed since, setting that count would
 //! undo the sales in between. So the write carries the version as `if_version`, and the item's shard checks the version
@@ -21,7 +21,8 @@ use serde_json::{Value, json};
 pub const PATH: &str = path_of(Kind::Items);
 
 pub async fn write(import: &Import, client: &mut Client, batch: Vec<Vec<Row>>) -> anyhow::Result<Outcome> {
-    let is_plain = |rows: &Vec<Row>| matches!(rows[..], [Row { currency: None, location: None, .. }]);
+    let is_plain =
+        |rows: &Vec<Row>| matches!(rows[..], [Row { currency: None, location: None, name: None, .. }]);
     let (plain, others): (Vec<_>, Vec<_>) = batch.into_iter().partition(is_plain);
     let plain: Vec<Row> = plain.into_iter().flatten().collect();
     let mut outcome = write_plain(import, client, &plain).await?;

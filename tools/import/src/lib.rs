@@ -6,7 +6,7 @@
 //!
 //! # Layout
 //! `source` opens the file, `encoding` turns its bytes into text, and `records` splits the text into cells. `header` finds the
-//! `column`s, with `inventory` for Shopify's inventory export. `rows` reads each row, with `id`, `handles`, `spelling`, `number`, `currency` and
+//! `column`s, with `inventory` for Shopify's inventory export. `rows` reads each row, with `id`, `handles`, `name`, `spelling`, `number`, `currency` and
 //! `scope` for its cells, and `shop` for the further columns of Shopify and WooCommerce. `repeats` compares and groups the rows of one
 //! id. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
 //! `legacy` decides whether currencies and locations are ignored, as in release 0.2.0.
@@ -28,6 +28,7 @@ mod id;
 mod inventory;
 mod items;
 mod legacy;
+mod name;
 mod notes;
 mod number;
 mod options;
@@ -65,7 +66,7 @@ use std::path::PathBuf;
 #[command(after_help = "\
 Example:
   kassa import products.csv --dry-run --print
-  kassa import products.csv --id opening-stock --currency EUR
+  kassa import products.csv --id opening-stock --currency EUR --column name=Title
   kassa import stocktake.csv --id march-count --location berlin
   kassa import wallets.csv --id old-shop --column customer=Email --column balance=Credit
 
@@ -148,12 +149,15 @@ fn dry_run(args: &ImportArgs, file: &mut Checked<Source>) -> anyhow::Result<Exit
         return Ok(exit);
     }
     for row in file.rows()?.take_while(|_| !print::is_closed()) {
-        let Row { id, amount, currency, stock, location, .. } = row?;
+        let Row { id, amount, currency, stock, location, name, .. } = row?;
+        let name = name.map(|it| format!(r#","name":{}"#, json!(it))).unwrap_or_default();
         let currency = currency.map(|it| format!(r#","currency":"{it}""#)).unwrap_or_default();
         let location = location.map(|it| format!(r#","location":{}"#, json!(it))).unwrap_or_default();
         let (id, amount, stock) = (json!(id), json!(amount.map(|it| it.to_string())), json!(stock));
         print::line(&match kind {
-            Kind::Items => format!(r#"{{"sku":{id},"price":{amount}{currency},"stock":{stock}{location}}}"#),
+            Kind::Items => {
+                format!(r#"{{"sku":{id},"price":{amount}{currency},"stock":{stock}{location}{name}}}"#)
+            }
             Kind::Customers => format!(r#"{{"customer":{id},"balance":{amount}{currency}}}"#),
         });
     }

@@ -25,6 +25,8 @@ pub enum Note {
     Uncounted,
     #[strum(to_string = "without a price, so only the stock is set")]
     OnlyCounted,
+    #[strum(to_string = "without a name, so no name is set")]
+    Nameless,
     #[strum(to_string = "with a negative stock, which is counted as 0")]
     Oversold,
     #[strum(to_string = "with \"not stocked\", so that location is left as it is")]

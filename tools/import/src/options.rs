@@ -11,7 +11,7 @@ use kassa_contract::v1::check_id;
 #[derive(Args, Clone, Debug, Default)]
 #[group(skip)]
 pub struct Options {
-    /// Take sku, price, stock, customer, balance, currency or location from the column NAME; may be given several times
+    /// Take sku, price, stock, customer, balance, currency, location or name from the column NAME; may be given several times. Only this flag imports items' names
     #[arg(long = "column", value_name = "FIELD=NAME", value_parser = parse_column)]
     pub(super) columns: Vec<(Field, String)>,
     /// The currency of all prices or balances, such as EUR; '' confirms the unnamed currency, and ignores a column of currencies [default: the unnamed currency]
@@ -78,6 +78,7 @@ pub enum Field {
     Balance,
     Currency,
     Location,
+    Name,
 }
 
 impl Options {
@@ -134,7 +135,7 @@ fn parse_column(text: &str) -> Result<(Field, String), &'static str> {
         .filter(|(_, name)| !name.trim().is_empty())
         .ok_or("it looks like sku=Article")?;
     let field = Field::from_str(field.trim(), true).map_err(
-        |_| "the fields are sku, price, stock, customer, balance, currency and location, as in sku=Article",
+        |_| "the fields are sku, price, stock, customer, balance, currency, location and name, as in sku=Article",
     )?;
     Ok((field, name.trim().to_owned()))
 }

@@ -1,6 +1,6 @@
 //! Finds rows that repeat or contradict each other, and brings the rows of one id together.
 //!
-//! An id may have a row for each currency and location. Its rows must then agree on the price in each currency, and on the count
+//! An id may have a row for each currency and location. Its rows must then agree on the name, on the price in each currency, and on the count
 //! at each location. Only hashes stay in memory.
 
 use super::fault::{Fault, quote};
@@ -70,6 +70,7 @@ impl<'a> RepeatFinder<'a> {
                 "locations",
                 LOCATIONS_MAX,
             ),
+            ("name", row.name.clone(), None, "names", 1),
         ];
         let mut why = None;
         for (what, value, name, plural, names_max) in values {

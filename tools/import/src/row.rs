@@ -18,4 +18,6 @@ pub struct Row {
     pub location: Option<String>,
     /// The item's version when `kassa export` wrote the row. If the item has changed since, `stock` is not imported.
     pub version: Option<u64>,
+    /// An item's name. `None` leaves the name as it is.
+    pub name: Option<String>,
 }

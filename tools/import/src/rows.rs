@@ -7,6 +7,7 @@ use super::handles::Handles;
 use super::header::{Format, Header, Kind};
 use super::id::IdReader;
 use super::inventory::{Inventory, Quantity};
+use super::name::NameReader;
 use super::notes::{Note, Notes, Warning};
 use super::number::{Mark, Notation, Number, Unit};
 use super::options::Options;
@@ -60,6 +61,7 @@ pub struct RowReader<'a> {
     header: &'a Header,
     options: &'a Options,
     ids: IdReader<'a>,
+    names: Option<NameReader<'a>>,
     scope: ScopeReader<'a>,
     caveats: CaveatFinder,
     sale: Option<SaleColumns>,
@@ -127,6 +129,7 @@ impl<'a> RowReader<'a> {
                 reading.handles.as_ref(),
                 repeats,
             ),
+            names: NameReader::new(header, reading.is_encoding_guessed),
             scope: ScopeReader::new(header, options),
             caveats: CaveatFinder::new(header),
             sale: SaleColumns::find(header),
@@ -162,8 +165,9 @@ impl<'a> RowReader<'a> {
         self.check_width(record).map_err(|fault| vec![fault])?;
         self.has_two_readings = false;
         // Look for caveats, such as "unpublished", before skipping the row. A parent product's row may be skipped, but
-        // its variants in later rows inherit its caveats.
+        // its variants in later rows inherit its caveats. The same goes for its name.
         let mut remarks = Remarks { notes: Vec::new(), caveats: self.caveats.find(record) };
+        let name = self.names.as_mut().map_or(Ok(None), |names| names.read(record));
         if let Some(reason) = self.reason_to_skip(record) {
             self.notes.add(reason, record.row);
             return Ok(Vec::new());
@@ -172,9 +176,9 @@ impl<'a> RowReader<'a> {
             remarks.caveats.retain(|(caveat, _)| *caveat == Caveat::Unpublished);
             Vec::new()
         } else if let Some(Inventory::Locations(columns)) = &self.header.inventory {
-            self.read_locations(record, columns, &mut remarks).map_err(|fault| vec![fault])?
+            self.read_locations(record, columns, name, &mut remarks).map_err(|fault| vec![fault])?
         } else {
-            Vec::from_iter(self.read_row(record, &mut remarks)?)
+            Vec::from_iter(self.read_row(record, name, &mut remarks)?)
         };
         if self.header.groups_rows() {
             rows.iter()
@@ -185,6 +189,9 @@ impl<'a> RowReader<'a> {
             self.notes.add_count_at(location);
         }
         rows.iter().for_each(|row| self.warn_of_values(row));
+        if self.names.is_some() && rows.iter().any(|row| row.name.is_none()) {
+            remarks.notes.push(Note::Nameless);
+        }
         if self.has_price(record) == Some(true) {
             self.priced_rows.push(record.row);
         }
@@ -233,7 +240,12 @@ impl<'a> RowReader<'a> {
         read_boolean(record.cell(self.header.has_price.as_ref()?.index))
     }
 
-    fn read_row(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<Row>, Vec<Fault>> {
+    fn read_row(
+        &mut self,
+        record: &Record,
+        name: Result<Option<String>, Fault>,
+        remarks: &mut Remarks,
+    ) -> Result<Option<Row>, Vec<Fault>> {
         let (currency, location) = match (self.scope.currency(record), self.scope.location(record, &self.ids))
         {
             (Ok(currency), Ok(location)) => (currency, location),
@@ -251,12 +263,12 @@ impl<'a> RowReader<'a> {
         } else {
             Ok(None)
         };
-        match (id, amount, stock, version) {
-            (Ok(_), Ok(None), Ok(None), _) if self.header.kind == Kind::Items => {
+        match (id, amount, stock, version, name) {
+            (Ok(_), Ok(None), Ok(None), _, Ok(None)) if self.header.kind == Kind::Items => {
                 remarks.skip_row();
                 Ok(None)
             }
-            (Ok(id), Ok(amount), Ok(stock), Ok(version)) => {
+            (Ok(id), Ok(amount), Ok(stock), Ok(version), Ok(name)) => {
                 if self.header.amount.is_some() && amount.is_none() && stock.is_some() {
                     remarks.notes.push(Note::OnlyCounted);
                 }
@@ -268,10 +280,13 @@ impl<'a> RowReader<'a> {
                     remarks.notes.push(Note::UnnamedLocation);
                 }
                 let (currency, location) = (amount.and(currency), stock.and(location));
-                Ok(Some(Row { number: record.row, id, amount, currency, stock, location, version }))
+                Ok(Some(Row { number: record.row, id, amount, currency, stock, location, version, name }))
             }
-            (id, amount, stock, version) => {
-                Err([id.err(), amount.err(), stock.err(), version.err()].into_iter().flatten().collect())
+            (id, amount, stock, version, name) => {
+                Err([id.err(), amount.err(), stock.err(), version.err(), name.err()]
+                    .into_iter()
+                    .flatten()
+                    .collect())
             }
         }
     }
@@ -281,9 +296,20 @@ impl<'a> RowReader<'a> {
         &mut self,
         record: &Record,
         columns: &[Column],
+        name: Result<Option<String>, Fault>,
         remarks: &mut Remarks,
     ) -> Result<Vec<Row>, Fault> {
         let id = self.ids.read(record, ["", ""], &mut remarks.notes)?;
+        let item = Row {
+            number: record.row,
+            id,
+            amount: None,
+            currency: None,
+            stock: None,
+            location: None,
+            version: None,
+            name: name?,
+        };
         let mut rows = Vec::new();
         for column in columns {
             let quantity = self.read_quantity(record, column).map_err(|fault| Fault {
@@ -291,19 +317,13 @@ impl<'a> RowReader<'a> {
                 ..fault
             })?;
             if let stock @ Some(_) = remarks.count_of(quantity) {
-                let (id, location) = (id.clone(), Some(self.scope.location_of(column, &self.ids)?));
-                rows.push(Row {
-                    number: record.row,
-                    id,
-                    amount: None,
-                    currency: None,
-                    stock,
-                    location,
-                    version: None,
-                });
+                let location = Some(self.scope.location_of(column, &self.ids)?);
+                rows.push(Row { stock, location, ..item.clone() });
             }
         }
-        if rows.is_empty() {
+        if rows.is_empty() && item.name.is_some() {
+            rows.push(item);
+        } else if rows.is_empty() {
             remarks.skip_row();
         }
         Ok(rows)

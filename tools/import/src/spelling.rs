@@ -9,6 +9,8 @@ use unicode_normalization::char::compose;
 const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "grand total", "sum", "summe", "gesamt", "totaal", "totale"];
 const SPREADSHEET_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!"];
+/// The message for text that fails [`is_western`].
+pub const MAY_BE_MISREAD: &str = "may be misread, since the file is not Unicode; save it as UTF-8, or name its encoding as in --encoding windows-1252";
 
 /// Undoes two changes that programs make to an id. Unwraps `="007"`, which keeps leading zeros in Excel, and joins
 /// letters with the accents that macOS writes as separate characters.

@@ -1,9 +1,8 @@
 //! Imports with currencies and locations.
 
 use super::{FEW_SHARDS, Shop, proxy_with, put, sell};
+use crate::operators::form_at;
 use kassa_contract::level::Level;
-use kassa_fabric::identity::Identity;
-use kassa_protocols::ids::PodId;
 use kassa_testkit::{Plan, ask, good, scratch};
 use serde_json::{Value, json};
 use std::sync::Once;
@@ -181,17 +180,14 @@ fn a_rerun_without_flags_treats_a_column_as_the_first_run_did() {
 fn level_2_takes_a_file_as_before_and_asks_for_an_upgrade_for_more() {
     let dir = scratch();
     let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS]);
-    // A cluster forms at the level in the ids of its disks.
-    let disk = Level::LEDGER.tag(1 << 100);
-    let identity =
-        Identity { pod: PodId(0), disk, fixed: Default::default(), formed: None, level: Level::FIRST };
-    std::fs::create_dir_all(plan.data(0)).unwrap();
-    identity.persist(&plan.data(0)).unwrap();
+    form_at(&plan, Level::LEDGER);
     let shop = Shop { _pods: plan.start_all(), plan, dir };
 
     let file = "sku,price,currency,stock,location\nMUG,9,EUR,3,A-12\n";
     let said = shop.import("opening --currency=EUR", file, 3, "");
     assert!(said.contains("level 3") && said.contains("kassa upgrade"), "{said}");
+    let said = shop.import("opening --column=name=sku", file, 3, "");
+    assert!(said.contains("level 4") && said.contains("kassa upgrade"), "{said}");
     assert_eq!(ask(shop.port(), "GET", "/v1/items/MUG").unwrap().0, 404);
     shop.import("opening", file, 0, "imported 1 item (1 new)");
     assert_eq!(shop.item("MUG"), ["9", "3"]);

@@ -1,6 +1,6 @@
-//! Writes the items whose rows name currencies or locations.
+//! Writes the items whose rows have names, currencies or locations.
 //!
-//! The first write for an item has its prices, its locations, and the stock count of one location. A bulk request takes only one
+//! The first write for an item has its name, its prices, its locations, and the stock count of one location. A bulk request takes only one
 //! adjustment for each SKU, so each further count follows in a later request.
 //!
 //! A write of `prices` replaces the item's prices in all named currencies. To keep those that the file lacks, the import reads
@@ -166,9 +166,13 @@ impl<'r> Listing<'r> {
         if !locations.is_empty() {
             body["locations"] = json!(locations);
         }
+        if let Some(name) = self.rows.iter().find_map(|row| row.name.as_ref()) {
+            body["name"] = json!(name);
+        }
         // Send `prices` if they have changed. Also send them if the row would set nothing else, since the route refuses such a
         // row.
-        let sends_prices = prices != before || (locations.is_empty() && body.get("price").is_none());
+        let sends_prices =
+            prices != before || ["price", "locations", "name"].iter().all(|field| body.get(field).is_none());
         if sends_prices {
             body["prices"] = json!(prices);
         }

@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use kassa_api::access::{EXTENSIONS, Grant, Grants, Right};
+use kassa_api::access::{ALL_EXTENSIONS, Grant, Grants, Right};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 #[command(after_help = "\
 Example:
   kassa token new --right shop --name webshop     prints the token once, and stores its hash in ./tokens
-  kassa token new --right view --name warehouse
+  kassa token new --right warehouse --name packer-2
   kassa token new --right operate --name anna
   kassa token revoke anna
 
@@ -40,7 +40,7 @@ enum TokenCommand {
         /// A right that the token grants; may be given several times
         #[arg(long = "right", value_name = "RIGHT", required = true)]
         rights: Vec<Right>,
-        /// The token's name, such as that of its holder [default: its first right, and some digits of its hash]
+        /// The token's name, such as packer-2. The ledger keeps it for good with the token's changes [default: its first right, and some digits of its hash]
         #[arg(long, value_parser = name)]
         name: Option<String>,
     },
@@ -111,7 +111,7 @@ fn list(dir: &Path) -> anyhow::Result<Exit> {
 
 /// The files that a token of this name may have.
 fn files(dir: &Path, name: &str) -> impl Iterator<Item = PathBuf> {
-    EXTENSIONS.into_iter().map(move |extension| dir.join(name).with_extension(extension))
+    ALL_EXTENSIONS.iter().map(move |extension| dir.join(name).with_extension(extension))
 }
 
 /// Writes a token's hash and rights to a file in `dir`, and returns the file's path.

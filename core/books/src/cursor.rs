@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use kassa_contract::ledger::{AccountId, Position};
 use kassa_contract::orders::Ref;
-use kassa_contract::search::{OrderFilter, SortKey};
+use kassa_contract::search::{OrderFilter, OrderSearch, SortKey};
 use kassa_protocols::ids::Shard;
 use kassa_shop::ledger::Entry;
 use serde::{Deserialize, Serialize};
@@ -36,6 +36,11 @@ pub enum Cursor {
     /// A place in a search of all orders: the last order that the search has looked at.
     Search {
         filter: OrderFilter,
+        after: SortKey,
+    },
+    /// Like `Search`, for a search that needs cluster level 4.
+    SearchWithOptions {
+        search: OrderSearch,
         after: SortKey,
     },
 }
@@ -139,7 +144,10 @@ impl Cursor {
         match self {
             Self::Statement { next, .. } => vec![*next],
             Self::Feed { shards, .. } => shards.iter().map(|(_, next)| *next).collect(),
-            Self::Accounts { .. } | Self::Orders(_) | Self::Search { .. } => Vec::new(),
+            Self::Accounts { .. }
+            | Self::Orders(_)
+            | Self::Search { .. }
+            | Self::SearchWithOptions { .. } => Vec::new(),
         }
     }
 }

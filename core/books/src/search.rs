@@ -8,14 +8,17 @@ use super::{Cluster, Error, Result, shards_of, unexpected};
 use futures_util::future::try_join_all;
 use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::{Account, LedgerAnswer, LedgerOp};
+use kassa_contract::level::Level;
 use kassa_contract::orders::{Order, Ref};
-use kassa_contract::search::{OrderFilter, SortKey};
+use kassa_contract::search::{OrderFilter, OrderSearch, SortKey};
 use kassa_protocols::ids::{Module, Shard};
 use std::collections::VecDeque;
 
 /// Each shard is first asked for `2 * limit / shards` index keys, plus this many, but at most `limit + 1`. That nearly
 /// always fills a page of `limit` orders without a second request.
 const SPARE_KEYS: usize = 8;
+/// How many orders one page looks at to find those of an item, for which there is no index.
+const ORDERS_SCANNED: usize = 512;
 /// The most items that one page of [`low_stock`] looks at.
 const ITEMS_SCANNED_MAX: u16 = 8_192;
 
@@ -29,23 +32,33 @@ pub async fn orders(
     cursor: Option<&str>,
     limit: u16,
 ) -> Result<Page<Order>> {
-    let (filter, mut after) = match cursor.map(Cursor::decode).transpose()? {
-        None => (filter.clone(), filter.to.map_or(SortKey::MIN, SortKey::last_at)),
-        Some(Cursor::Search { filter: own, after })
-            if own == *filter || *filter == OrderFilter::default() =>
-        {
-            (own, after)
-        }
-        Some(_) => return Err(Error::BadCursor),
-    };
+    find_orders(cluster, &OrderSearch { filter: filter.clone(), ..OrderSearch::default() }, cursor, limit)
+        .await
+}
+
+/// Like [`orders`], and can also select an item's orders, and begin with the oldest.
+///
+/// # Errors
+/// If any shard does not answer, or the cursor is of another search.
+pub async fn find_orders(
+    cluster: &impl Cluster,
+    search: &OrderSearch,
+    cursor: Option<&str>,
+    limit: u16,
+) -> Result<Page<Order>> {
+    let (search, mut after) = start(search, cursor)?;
+    let limit = usize::from(limit);
+    let scanned = if search.sku.is_some() { limit.max(ORDERS_SCANNED) } else { limit };
     let mut shards: Vec<_> =
         shards_of(cluster, Module::Payment).map(|it| ShardSearch::new(it, after)).collect();
-    let mut merged = merge(cluster, &mut shards, &filter, limit.into()).await?;
+    let mut merged = merge(cluster, &mut shards, &search, scanned).await?;
     let fetches: Vec<_> = shards.iter_mut().map(|shard| shard.fetch_orders(cluster)).collect();
     try_join_all(fetches).await?;
 
     let (mut data, mut bytes, mut calls) = (Vec::new(), 0, 0);
-    while let Some((key, no)) = merged.pop_front_if(|_| bytes < BYTES_MAX && calls < CALLS_MAX) {
+    while let Some((key, no)) =
+        merged.pop_front_if(|_| data.len() < limit && bytes < BYTES_MAX && calls < CALLS_MAX)
+    {
         let shard = &mut shards[no];
         if shard.fetched.is_empty() {
             calls += 1;
@@ -55,11 +68,38 @@ pub async fn orders(
         (after, bytes) = (key, bytes + order.bytes());
         // Check the whole filter: the index covers only one of its conditions, and the order may have changed since the
         // index was read.
-        data.extend(Some(order).filter(|order| filter.matches(order)));
+        data.extend(Some(order).filter(|order| search.matches(order)));
     }
     let has_more = !merged.is_empty() || shards.iter().any(|shard| !shard.keys.is_empty());
-    let cursor = has_more.then(|| Cursor::Search { filter, after }.encode());
+    let cursor = has_more.then(|| cursor_at(search, after).encode());
     Ok(Page { data, cursor, truncated: shards.iter().any(|shard| shard.truncated) })
+}
+
+/// The search that a page belongs to, and the key after which the page begins.
+fn start(asked: &OrderSearch, cursor: Option<&str>) -> Result<(OrderSearch, SortKey)> {
+    let (search, after) = match cursor.map(Cursor::decode).transpose()? {
+        None if asked.oldest_first => {
+            (asked.clone(), asked.filter.from.map_or(SortKey::MAX, SortKey::last_at))
+        }
+        None => (asked.clone(), asked.filter.to.map_or(SortKey::MIN, SortKey::last_at)),
+        Some(Cursor::Search { filter, after }) => (OrderSearch { filter, ..OrderSearch::default() }, after),
+        Some(Cursor::SearchWithOptions { search, after }) => (search, after),
+        Some(_) => return Err(Error::BadCursor),
+    };
+    if search == *asked || *asked == OrderSearch::default() {
+        Ok((search, after))
+    } else {
+        Err(Error::BadCursor)
+    }
+}
+
+/// A search that pods of 0.3.0 can serve gets a cursor that they can read.
+fn cursor_at(search: OrderSearch, after: SortKey) -> Cursor {
+    if search.level() < Level::CORRECTIONS {
+        Cursor::Search { filter: search.filter, after }
+    } else {
+        Cursor::SearchWithOptions { search, after }
+    }
 }
 
 /// Merges the shards' index keys, and returns the first `limit`, each with its shard's number. A shard with further keys
@@ -67,23 +107,23 @@ pub async fn orders(
 async fn merge(
     cluster: &impl Cluster,
     shards: &mut [ShardSearch],
-    filter: &OrderFilter,
+    search: &OrderSearch,
     limit: usize,
 ) -> Result<VecDeque<(SortKey, usize)>> {
     let share = (2 * limit / shards.len() + SPARE_KEYS).min(limit + 1);
-    let reads: Vec<_> = shards.iter_mut().map(|shard| shard.read_keys(cluster, filter, share)).collect();
+    let reads: Vec<_> = shards.iter_mut().map(|shard| shard.read_keys(cluster, search, share)).collect();
     try_join_all(reads).await?;
     let mut merged = VecDeque::new();
     while merged.len() < limit {
-        let first =
-            shards.iter().enumerate().filter_map(|(no, shard)| Some((*shard.keys.front()?, no))).min();
+        let fronts = shards.iter().enumerate().filter_map(|(no, shard)| Some((*shard.keys.front()?, no)));
+        let first = if search.oldest_first { fronts.max() } else { fronts.min() };
         let Some((key, no)) = first else { break };
         merged.push_back((key, no));
         let shard = &mut shards[no];
         shard.keys.pop_front();
         shard.unfetched.push(key.order());
         if shard.keys.is_empty() {
-            shard.read_keys(cluster, filter, limit + 1 - merged.len()).await?;
+            shard.read_keys(cluster, search, limit + 1 - merged.len()).await?;
         }
     }
     Ok(merged)
@@ -106,14 +146,21 @@ impl ShardSearch {
         Self { shard, next: Some(after), keys, unfetched, fetched, truncated: false }
     }
 
-    async fn read_keys(&mut self, cluster: &impl Cluster, filter: &OrderFilter, count: usize) -> Result<()> {
+    async fn read_keys(&mut self, cluster: &impl Cluster, search: &OrderSearch, count: usize) -> Result<()> {
         let Some(after) = self.next else { return Ok(()) };
-        let op =
-            LedgerOp::Index { index: filter.index(), after, limit: count.try_into().unwrap_or(u16::MAX) };
+        let OrderSearch { filter, oldest_first, .. } = search;
+        let (index, limit) = (filter.index(), count.try_into().unwrap_or(u16::MAX));
+        let op = if *oldest_first {
+            LedgerOp::IndexBefore { index, before: after, limit }
+        } else {
+            LedgerOp::Index { index, after, limit }
+        };
         let LedgerAnswer::Index { keys, has_more, truncated } = cluster.ask(self.shard, op).await? else {
             return Err(unexpected(self.shard));
         };
-        let is_in_range = |key: &SortKey| Some(key.created_at()) >= filter.from;
+        let is_in_range = |key: &SortKey| {
+            Some(key.created_at()) >= filter.from && filter.to.is_none_or(|to| key.created_at() < to)
+        };
         self.next = keys.last().copied().filter(|last| has_more && is_in_range(last));
         self.keys.extend(keys.into_iter().take_while(is_in_range));
         self.truncated |= truncated;

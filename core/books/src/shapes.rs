@@ -1,6 +1,6 @@
 //! Accounts, orders, entries and events as JSON. Money is a decimal string, and every field is always there.
 //!
-//! Pods of 0.2.0 lack the fields of cluster level 3, so the schemas do not mark those fields as required. A generated client
+//! Older pods lack the fields of cluster levels 3 and 4, so the schemas do not mark those fields as required. A generated client
 //! then also works during a rolling upgrade.
 
 mod accounts;
@@ -11,7 +11,9 @@ mod orders;
 pub use accounts::{AccountName, Customer, Item, ItemOrCustomer, Listing, Location};
 pub use entries::{Entry, OrderVersion};
 pub use events::Event;
-pub use orders::{Order, OrderLine, Refund, RefundedLine, Shipment, ShippedLine};
+pub use orders::{
+    Order, OrderLine, Refund, RefundVoid, RefundedLine, Shipment, ShipmentVoid, ShippedLine, VoidedShipment,
+};
 
 use jiff::Timestamp;
 use jiff::fmt::temporal::DateTimePrinter;

@@ -7,6 +7,7 @@ use super::problem::{Code, Problem};
 use clap::ValueEnum;
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
+use kassa_contract::orders::Actor;
 use kassa_contract::text::escape;
 use parking_lot::RwLock;
 use ring::digest::{SHA256, digest};
@@ -19,8 +20,10 @@ use std::{fmt, fs, io};
 use subtle::ConstantTimeEq;
 use tracing::{info, warn};
 
-/// The extensions of token files. Release 0.1.0 reads only `.token` files, and refuses to start if one has an unknown right. So
-/// a token with the newer right `view` is stored in a `.token2` file, which that release ignores.
+/// The extensions of token files, oldest first. A pod refuses to start if a token has an unknown right, but ignores files with
+/// an unknown extension. So each new right brings a new extension.
+pub const ALL_EXTENSIONS: &[&str] = &[EXTENSIONS[0], EXTENSIONS[1], "token3"];
+/// The extensions that releases 0.2.0 and 0.3.0 read. Release 0.1.0 reads only the first.
 pub const EXTENSIONS: [&str; 2] = ["token", "token2"];
 const PREFIX: &str = "kassa_";
 const READ_EVERY: Duration = Duration::from_secs(1);
@@ -38,6 +41,8 @@ pub enum Right {
     Operate,
     /// Only reads under /v1, for reports and readers of the feed
     View,
+    /// All that view allows, shipments with their corrections, and adjustments of stock
+    Warehouse,
 }
 
 impl Right {
@@ -45,7 +50,9 @@ impl Right {
         self == other
             || matches!(
                 (self, other),
-                (Self::Load | Self::Shop, Self::Shop | Self::View) | (Self::Operate, Self::Read)
+                (Self::Load | Self::Shop, Self::Shop | Self::Warehouse | Self::View)
+                    | (Self::Warehouse, Self::View)
+                    | (Self::Operate, Self::Read)
             )
     }
 }
@@ -77,7 +84,12 @@ impl Grant {
     /// The extension of this grant's file.
     #[must_use]
     pub fn extension(&self) -> &'static str {
-        EXTENSIONS[usize::from(self.rights.contains(&Right::View))]
+        let generation = |right: &Right| match right {
+            Right::Shop | Right::Load | Right::Read | Right::Operate => 0,
+            Right::View => 1,
+            Right::Warehouse => 2,
+        };
+        ALL_EXTENSIONS[self.rights.iter().map(generation).max().unwrap_or_default()]
     }
 }
 
@@ -116,7 +128,7 @@ impl Grants {
         let mut grants = Self::default();
         for entry in kassa_storage::litter::entries(dir)? {
             let file = entry.path();
-            let is_token = file.extension().is_some_and(|it| EXTENSIONS.iter().any(|known| it == *known));
+            let is_token = file.extension().is_some_and(|it| ALL_EXTENSIONS.iter().any(|known| it == *known));
             let Some(name) = file.file_stem().filter(|_| is_token) else { continue };
             // Do not report the TOML parser's error. That error quotes the file, into which somebody may have pasted the token
             // itself.
@@ -190,7 +202,21 @@ impl Gate {
     /// # Errors
     /// 401 without a valid token, and 403 if the token lacks the right.
     pub fn check(&self, headers: &HeaderMap, needed: Right) -> Result<(), Problem> {
-        let Some(files) = &self.0 else { return Ok(()) };
+        self.admit(headers, needed, |_| None).map(drop)
+    }
+
+    /// Like [`Self::check`], and returns the token's name. `None` if no token is required.
+    pub(crate) fn identify(&self, headers: &HeaderMap, needed: Right) -> Result<Option<Actor>, Problem> {
+        self.admit(headers, needed, |name| Some(name.into()))
+    }
+
+    fn admit(
+        &self,
+        headers: &HeaderMap,
+        needed: Right,
+        to_actor: impl Fn(&str) -> Option<Actor>,
+    ) -> Result<Option<Actor>, Problem> {
+        let Some(files) = &self.0 else { return Ok(None) };
         let Some(token) = bearer(headers) else {
             let detail = format!(
                 "send a token with the right `{needed}`, in one header `Authorization: Bearer TOKEN`"
@@ -198,18 +224,20 @@ impl Gate {
             return Err(Problem::new(Code::Unauthorized, detail));
         };
         let (hash, grants) = (words(&hash(token)), files.grants.read());
-        let (mut is_known, mut may) = (false, false);
-        for grant in grants.by_name.values() {
+        let (mut is_known, mut admitted) = (false, None);
+        for (name, grant) in &grants.by_name {
             let is_it = bool::from(words(&grant.sha256).ct_eq(&hash));
             is_known |= is_it;
-            may |= is_it & grant.rights.iter().any(|right| right.includes(needed));
+            if is_it & grant.rights.iter().any(|right| right.includes(needed)) {
+                admitted = Some(name);
+            }
         }
-        match (is_known, may) {
-            (_, true) => Ok(()),
-            (true, false) => {
+        match (is_known, admitted) {
+            (_, Some(name)) => Ok(to_actor(name)),
+            (true, None) => {
                 Err(Problem::new(Code::Forbidden, format!("this token lacks the right `{needed}`")))
             }
-            (false, false) => {
+            (false, None) => {
                 Err(Problem::new(Code::Unauthorized, "this token is unknown, or it was revoked"))
             }
         }
@@ -274,6 +302,12 @@ mod tests {
         {
             assert!(!admits(&gate, bad), "{bad:?}");
         }
+    }
+
+    #[test]
+    fn older_releases_ignore_the_file_of_a_right_that_they_lack() {
+        let rights = [vec![Right::Shop], vec![Right::Shop, Right::View], vec![Right::Warehouse, Right::View]];
+        assert_eq!(rights.map(|rights| Grant::new(rights).1.extension()), ["token", "token2", "token3"]);
     }
 
     #[test]

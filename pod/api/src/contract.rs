@@ -131,6 +131,8 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         OpKind::Ledger => lists::ROUTES.into_iter().for_each(|(path, read, name)| shop.get_ledger(path, read, name)),
         OpKind::V1 => v1::Routes { router: &mut shop.routes, document: &mut shop.document }.add_all(),
 
+        // The routes above make this operation, if the request has a token.
+        OpKind::Attributed => {}
         // These operations have no route for shops. The operators' port serves them.
         OpKind::Replace | OpKind::Scale | OpKind::Forget | OpKind::BackedUp => {}
     }
@@ -228,11 +230,13 @@ impl Contract {
                                  args: Result<RawPathParams, RawPathParamsRejection>,
                                  request: Request| {
             let timer = shop.tally().begin(route);
-            let key = shop.gate.check(request.headers(), right).and(key);
+            let caller = shop.gate.identify(request.headers(), right).and_then(|actor| Ok((actor, key?)));
             drop(request);
             let op = args.map_err(Problem::from).and_then(|args| parse(&args));
-            let answer = match (key, op) {
-                (Ok(key), Ok(op)) => shop.ask(op, key).await.into_response(),
+            let answer = match (caller, op) {
+                (Ok((actor, key)), Ok(op)) => {
+                    shop.ask(actor.iter().fold(op, Op::with_actor), key).await.into_response()
+                }
                 (Err(problem), _) | (_, Err(problem)) => problem.into_response(),
             };
             timer.answered(answer.status());

@@ -21,11 +21,12 @@ const ABOUT: &str = "Orders, stock and payments of a shop. Begin with the routes
     the outcome is open: repeat the request to learn it. The id of an order, a shipment, a refund or an adjustment makes that safe for good. \
     Other requests need the `Idempotency-Key` of the answer.";
 const KEY_ABOUT: &str = "Repeat a request with the same key, method and path within 10 minutes: the first outcome is \
-    given again, and nothing changes. Every answer carries its key. Under `/v1` only a change of an item's prices or `for_sale` needs one.";
+    given again, and nothing changes. Every answer carries its key. Under `/v1` only a change of an item's prices, `name` or `for_sale` needs one.";
 const TRACEPARENT_ABOUT: &str = "The caller's span, as W3C Trace Context writes it. If it is sampled, kassa keeps the trace of \
     this request. A malformed value is ignored.";
 const REQUEST_ID_ABOUT: &str = "Log it: `kassa trace` explains a request by this id.";
-const TOKEN_ABOUT: &str = "Needed unless the cluster is open. A GET under `/v1` needs the right `view` or `shop`, `batch_init` needs `load`, and all else `shop`.";
+const TOKEN_ABOUT: &str = "Needed unless the cluster is open. A GET under `/v1` needs the right `view`. Shipments, their corrections and a single adjustment of stock under `/v1` \
+    need `warehouse`, other routes `shop`, and `batch_init` needs `load`. Each of these rights includes those before it.";
 
 /// The errors that any operation may return.
 const ALWAYS: &[Code] = &[

@@ -88,8 +88,8 @@ impl Front {
         B: HttpBody<Data: Buf, Error: std::error::Error> + Unpin,
     {
         // A pod keeps a limited number of traces. Only authorized requests are traced, so that callers without a token cannot
-        // push out the traces of customers.
-        let is_known = self.shop.gate.check(request.headers(), Right::Shop).is_ok();
+        // push out the traces of customers. Every token that may write has the right `warehouse`.
+        let is_known = self.shop.gate.check(request.headers(), Right::Warehouse).is_ok();
         let begun = is_known.then(|| RequestStart::new(request.method(), request.uri(), request.headers()));
         if request.uri().path().starts_with(DIRECT_ONLY) && !request.headers().contains_key(key::ID_HEADER) {
             request.extensions_mut().insert(Direct);

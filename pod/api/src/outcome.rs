@@ -113,7 +113,7 @@ fn decline(why: Declined) -> Problem {
         Declined::OrderNotFound => (Code::OrderNotFound, "there is no such order".to_owned()),
         Declined::AdjustmentNotFound => (Code::AdjustmentNotFound, "the account has no adjustment with this id".to_owned()),
         Declined::IdReused => (Code::IdReused, "this id was used for a request with another body: repeat that body, or choose a new id".to_owned()),
-        Declined::VersionMismatch(version) => (Code::VersionMismatch, format!("the item has version {version}: read it again")),
+        Declined::VersionMismatch(version) => (Code::VersionMismatch, format!("the version is {version}, and not `if_version`: read the item or the order again")),
         Declined::TotalMismatch(total) => (Code::TotalMismatch, format!("the total is {total}, and not what was expected: a price may have changed")),
         Declined::OrderIs(OrderState::Released) => (Code::OrderReleased, "the order is released, and will never be paid: buy under a new id".to_owned()),
         Declined::OrderIs(OrderState::Expired) => (Code::OrderExpired, "the hold has expired, and the order will never be paid: buy under a new id".to_owned()),
@@ -165,6 +165,13 @@ fn decline(why: Declined) -> Problem {
         Declined::TooManyCurrencies => (Code::TooManyCurrencies, format!("the wallet has {CURRENCIES_MAX} currencies, and takes no other")),
         Declined::TooManyLocations => {
             (Code::TooManyLocations, format!("an item takes {LOCATIONS_MAX} locations, including those that it has already"))
+        }
+        Declined::RefundNotFound => (Code::RefundNotFound, "the order has no refund with this id".to_owned()),
+        Declined::ShipmentNotFound => (Code::ShipmentNotFound, "the order has no shipment with this id".to_owned()),
+        Declined::ShipmentVoided => (Code::ShipmentVoided, "this shipment is voided: keep the parcel, or ship it under a new id".to_owned()),
+        Declined::AlreadyReturned(what) => (Code::AlreadyReturned, what),
+        Declined::ShipmentBeyondLimits => {
+            (Code::OrderFull, format!("a shipment beyond the order's {SHIPMENTS_MAX} shipments or {SHIPPED_LINES_MAX} shipped lines cannot be voided"))
         }
     };
     Problem::new(code, detail)

@@ -99,6 +99,10 @@ codes! {
     NotShipped = CONFLICT, "not_shipped", "Units not shipped";
     TooManyCurrencies = CONFLICT, "too_many_currencies", "Too many currencies";
     TooManyLocations = CONFLICT, "too_many_locations", "Too many locations";
+    RefundNotFound = NOT_FOUND, "refund_not_found", "No such refund";
+    ShipmentNotFound = NOT_FOUND, "shipment_not_found", "No such shipment";
+    ShipmentVoided = CONFLICT, "shipment_voided", "Shipment voided";
+    AlreadyReturned = CONFLICT, "already_returned", "Units already returned";
 }
 
 impl Code {

@@ -1,4 +1,4 @@
-//! Bad values in the fields of cluster level 3. Each problem points to its field, and nothing changes.
+//! Bad values in the fields of cluster levels 3 and 4. Each problem points to its field, and nothing changes.
 
 use super::shop::shop;
 use super::v1::{
@@ -92,4 +92,40 @@ fn items_adjustments_refunds_and_shipments() {
     is_refused(post("items", json!({"rows": [{"sku": sku}]})), "bad_body", "/rows/0/price", "missing");
     comes_to_have(&item, json!({"version": 4}));
     has(get(&ann), json!({"version": 3}));
+}
+
+#[test]
+#[rustfmt::skip]
+fn corrections_and_names() {
+    let (sku, order) = (coat(5), format!("{}/orders/1", customer_with("0")));
+    done("PUT", &order, &purchase(&sku, 1, json!({"ship": true})));
+    done("PUT", &format!("{order}/shipments/a"), &Value::Null);
+    let before = done("PUT", &format!("{order}/refunds/a"), &json!({"amount": "1", "reason": ""}));
+    let too_long = "é".repeat(129);
+    for (path, body, pointer, word) in [
+        ("refunds/b", json!({"settled": true, "reason": ""}), "/amount", "settled"),
+        ("refunds/b", json!({"settled": true, "unshipped": true, "reason": ""}), "/amount", "settled"),
+        ("refunds/b", json!({"settled": true, "amount": "1", "to": "wallet", "reason": ""}), "/to", "settled"),
+        ("refunds/b", json!({"settled": "yes", "amount": "1", "reason": ""}), "/settled", "boolean"),
+        ("refunds/b", json!({"settled": true, "amount": "1", "reference": too_long, "reason": ""}), "/reference", "256"),
+        ("refunds/b", json!({"amount": "1", "reference": "dp_1", "reason": ""}), "/reference", "settled"),
+        ("refunds/b", json!({"amount": "1", "actor": "owner", "reason": ""}), "/actor", "unknown"),
+        ("refunds/a/void", json!({}), "/reason", "missing"),
+        ("refunds/a/void", json!({"amount": "1", "reason": ""}), "/amount", "unknown"),
+        ("shipments/b", json!({"if_version": "3"}), "/if_version", "without quotes"),
+        ("shipments/a/void", json!({"reason": too_long}), "/reason", "256"),
+        ("shipments/a/void", json!({"if_version": -1, "reason": ""}), "/if_version", "from 0"),
+        ("shipments/a/reference", json!({}), "/reference", "missing"),
+        ("shipments/a/reference", json!({"reference": " "}), "/reference", "empty"),
+        ("shipments/a/reference", json!({"reference": 19}), "/reference", "quotes"),
+    ] {
+        let send = if path.ends_with("/void") { post } else { put };
+        is_refused(send(&format!("{order}/{path}"), body), "bad_body", pointer, word);
+    }
+    assert_eq!(get(&order), before);
+    is_refused(post("items", json!({"rows": [{"sku": sku, "name": too_long}]})), "bad_body", "/rows/0/name", "256");
+    has(get(&format!("items/{sku}")), json!({"name": null}));
+    for query in ["order=first", "sku=MUG", "state=held&sku=", "state=held&sku=a%00"] {
+        shop().get(&format!("/v1/orders?{query}")).refused(400, "bad_query");
+    }
 }

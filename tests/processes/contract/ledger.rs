@@ -43,7 +43,7 @@ fn sell_and_refund() -> (String, String, String) {
     shop.post(&format!("/payment/cancel/{user}/{cart}")).ok();
     let sold = json!({
         "sku": item, "price": "1.25", "available": 3, "reserved": 0, "held": 0, "on_hand": 3, "version": 3,
-        "committed": 0, "prices": {}, "has_price": true, "for_sale": true, "locations": {},
+        "committed": 0, "prices": {}, "has_price": true, "for_sale": true, "locations": {}, "name": null,
     });
     eventually_some("the sale is confirmed", || {
         Some(get(&format!("/v1/items/{item}"))).filter(|found| *found == sold).ok_or("it is not")
@@ -81,6 +81,7 @@ fn a_statement_explains_the_balance_page_by_page() {
         "held": 0, "price": "1.25", "amount": null, "order": null, "cart": cart, "refund": null, "adjustment": null, "reason": null,
         "committed": 0, "currency": null, "currency_delta": null, "currency_balance": null, "currency_amount": null,
         "wallet_amount": null, "external_amount": null, "shipment": null, "expires_at": null, "replaced_by": null, "item": null,
+        "actor": null, "settled_amount": null, "refund_reference": null, "shipment_reference": null,
     });
     assert_eq!(stock[0], sold);
     let time = |entry: &Value| entry["time"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();

@@ -6,7 +6,7 @@ use kassa_testkit::{
 use std::collections::BTreeMap;
 use std::path::Path;
 
-const RIGHTS: [&str; 5] = ["view", "shop", "load", "read", "operate"];
+const RIGHTS: [&str; 6] = ["view", "warehouse", "shop", "load", "read", "operate"];
 const READS: [&str; 10] = [
     "/status",
     "/metrics",
@@ -90,7 +90,10 @@ fn every_route_asks_for_its_right() {
         for request in operations() {
             let allowed: &[&str] = match &request {
                 it if it.contains("batch_init") => &["load"],
-                it if it.starts_with("GET /v1/") => &["view", "shop", "load"],
+                it if it.starts_with("GET /v1/") => &["view", "warehouse", "shop", "load"],
+                it if it.contains("/shipments/") || it == "PUT /v1/items/1/adjustments/1" => {
+                    &["warehouse", "shop", "load"]
+                }
                 _ => &["shop", "load"],
             };
             check(port, &request, &tokens, allowed);

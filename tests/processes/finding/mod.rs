@@ -115,6 +115,16 @@ fn orders_are_found_and_summed_before_and_after_a_restore() {
     assert_eq!(get(port, &format!("orders?cursor={cursor}"))["data"].as_array().unwrap().len(), 2);
     send(port, "GET", &format!("orders?id=held&cursor={cursor}"), "").refused(400, "bad_cursor");
 
+    let middle = list(port, "orders?limit=100")[10]["created_at"].as_str().unwrap().to_owned();
+    for filter in ["id=plain", "fulfilment=open&sku=MUG", &format!("from={middle}"), &format!("to={middle}")]
+    {
+        let mut oldest_first = list(port, &format!("orders?{filter}&order=oldest&limit=2"));
+        oldest_first.reverse();
+        assert_eq!(oldest_first, list(port, &format!("orders?{filter}")), "{filter}");
+    }
+    send(port, "GET", &format!("orders?state=held&order=oldest&cursor={cursor}"), "")
+        .refused(400, "bad_cursor");
+
     let (before, restored) = (list(port, "orders?limit=5"), dir.path().join("restored"));
     drop(pods);
     expect(0, kassa().arg("restore").arg(&backup).args(["--shards", "2", "--into"]).arg(&restored));

@@ -44,6 +44,8 @@ pub struct Item {
     /// The units at each named location.
     #[schema(required = false)]
     pub locations: BTreeMap<String, Location>,
+    /// A name for people to read.
+    pub name: Option<String>,
 }
 
 /// An item's units at one named location. The numbers mean the same as in the item.
@@ -99,6 +101,7 @@ impl From<Account> for ItemOrCustomer {
                 has_price: !listing.lacks_price,
                 for_sale: !listing.off_sale,
                 locations: locations.into_iter().map(location).collect(),
+                name: name(&listing),
             }),
             Balance::Wallet { credit, .. } => Self::Customer(Customer {
                 id,
@@ -118,6 +121,7 @@ pub struct Listing {
     pub for_sale: bool,
     /// The ids of the item's named locations.
     pub locations: Vec<String>,
+    pub name: Option<String>,
 }
 
 impl From<&items::Listing> for Listing {
@@ -127,6 +131,7 @@ impl From<&items::Listing> for Listing {
             has_price: !listing.lacks_price,
             for_sale: !listing.off_sale,
             locations: listing.locations.iter().map(ToString::to_string).collect(),
+            name: name(listing),
         }
     }
 }
@@ -157,6 +162,10 @@ impl AccountName {
             Self { r#type: "location", id: format!("{sku}/{location}") }
         }
     }
+}
+
+fn name(listing: &items::Listing) -> Option<String> {
+    (!listing.name.is_empty()).then(|| listing.name.clone())
 }
 
 fn by_currency(amounts: &Amounts) -> BTreeMap<String, String> {

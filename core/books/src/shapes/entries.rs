@@ -5,7 +5,7 @@ use kassa_contract::event::EventKind;
 use kassa_contract::items::is_location;
 use kassa_contract::ledger::{AccountId, Balance};
 use kassa_contract::money::Money;
-use kassa_contract::orders::{OrderName, OrderState, Payment, Ref};
+use kassa_contract::orders::{OrderName, OrderState, Payment, Ref, Refund};
 use kassa_contract::request::UserId;
 use kassa_contract::v1::Adjusted;
 use kassa_protocols::ids::Module;
@@ -39,7 +39,7 @@ pub struct Entry {
     /// The price in the unnamed currency. Only an item's entry has a price.
     #[schema(required)]
     pub price: Option<String>,
-    /// The total of the order or cart, or the sum refunded. Only a customer's entry has an amount.
+    /// The total of the order or cart, or the sum refunded or voided. Only a customer's entry has an amount.
     #[schema(required)]
     pub amount: Option<String>,
     #[schema(required)]
@@ -53,7 +53,7 @@ pub struct Entry {
     /// The id of an adjustment.
     #[schema(required)]
     pub adjustment: Option<String>,
-    /// For an adjustment or a refund, this is the reason that the client gave. For a newly opened account, it says
+    /// For an adjustment, a refund or a void, this is the reason that the client gave. For a newly opened account, it says
     /// why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was loaded: `items`,
     /// `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`.
     #[schema(required)]
@@ -82,6 +82,14 @@ pub struct Entry {
     pub replaced_by: Option<String>,
     /// For `item.changed`: the item's new settings.
     pub item: Option<Listing>,
+    /// The name of the token that made a refund, a shipment, a correction, an adjustment or a change of an item.
+    pub actor: Option<String>,
+    /// The part of a refund that the provider had already given back, in the order's currency. It is not in `external_amount`.
+    pub settled_amount: Option<String>,
+    /// For a settled refund and its void: the provider's id of the refund or of the dispute.
+    pub refund_reference: Option<String>,
+    /// For `order.shipment_tracked`: the tracking number.
+    pub shipment_reference: Option<String>,
 }
 
 impl Entry {
@@ -110,17 +118,18 @@ impl Entry {
 
     #[must_use]
     pub fn of_adjustment(adjusted: Adjusted) -> Self {
-        let Adjusted { account, time: at, version, balance, adjustment, committed, currency_balance } =
+        let Adjusted { account, time: at, version, balance, adjustment, committed, currency_balance, actor } =
             adjusted;
         let change = Change::Adjusted(adjustment);
         let posting =
-            Posting { account, version, previous: None, balance, change, committed, currency_balance };
+            Posting { account, version, previous: None, balance, change, committed, currency_balance, actor };
         Self { time: time(at), ..Self::of_posting(&posting) }
     }
 
     /// The fields that every kind of change has: the account, and its state afterwards.
     fn of_account(posting: &Posting) -> Self {
-        let Posting { account, version, balance, change, committed, currency_balance, previous: _ } = posting;
+        let Posting { account, version, balance, change, committed, currency_balance, actor, previous: _ } =
+            posting;
         let price = if let Balance::Item { price, .. } = balance { Some(price) } else { None };
         let (is_stock, currency) = (price.is_some(), change.currency());
         Self {
@@ -134,6 +143,7 @@ impl Entry {
             currency: currency.map(|currency| currency.to_string()),
             currency_delta: currency.map(|_| balance.show(change.delta_in_currency())),
             currency_balance: currency.map(|_| currency_balance.to_string()),
+            actor: actor.as_ref().map(ToString::to_string),
             ..Self::default()
         }
     }
@@ -197,13 +207,18 @@ impl Entry {
             OrderEvent::Released => EventKind::OrderReleased,
             OrderEvent::Expired => EventKind::OrderExpired,
             OrderEvent::Refunded(it) => {
-                self.show_amount(it.amount, decision.credit());
-                (self.refund, self.reason) = (Some(it.id.to_string()), Some(it.reason.clone()));
+                self.show_refund(it, decision.credit());
+                self.reason = Some(it.reason.clone());
                 // A refund with a `wallet_part` gets its own kind of event. A client written for kassa 0.2.0 reacts to
                 // `order.refunded` by paying the whole amount back through the payment provider, so the customer would get
-                // the wallet's part twice.
-                let is_credit = it.wallet_part > Money::ZERO;
-                if is_credit { EventKind::OrderCredited } else { EventKind::OrderRefunded }
+                // the wallet's part twice. The same goes for a settled refund.
+                if it.settled {
+                    EventKind::OrderRefundSettled
+                } else if it.wallet_part > Money::ZERO {
+                    EventKind::OrderCredited
+                } else {
+                    EventKind::OrderRefunded
+                }
             }
             OrderEvent::Extended(until) => {
                 self.expires_at = Some(time(*until));
@@ -217,6 +232,29 @@ impl Entry {
                 self.shipment = Some(shipment.id.to_string());
                 EventKind::OrderShipped
             }
+            OrderEvent::RefundVoided(refund) => {
+                self.show_refund(refund, decision.debit());
+                self.reason = refund.voided.as_ref().map(|void| void.reason.clone());
+                EventKind::OrderRefundVoided
+            }
+            OrderEvent::ShipmentVoided(shipment) => {
+                self.shipment = Some(shipment.id.to_string());
+                self.reason = shipment.voided.as_ref().map(|void| void.reason.clone());
+                EventKind::OrderShipmentVoided
+            }
+            OrderEvent::ShipmentTracked(shipment) => {
+                self.shipment = Some(shipment.id.to_string());
+                self.shipment_reference = shipment.current_reference().cloned();
+                EventKind::OrderShipmentTracked
+            }
+        }
+    }
+
+    fn show_refund(&mut self, refund: &Refund, wallet_part: Money) {
+        (self.refund, self.refund_reference) = (Some(refund.id.to_string()), refund.reference.clone());
+        self.show_amount(refund.amount, wallet_part);
+        if refund.settled {
+            self.settled_amount = self.external_amount.replace(Money::ZERO.to_string());
         }
     }
 
@@ -226,6 +264,7 @@ impl Entry {
         self.currency_amount = self.currency.as_ref().map(|_| amount.to_string());
         self.wallet_amount = Some(wallet_part.to_string());
         self.external_amount = Some(amount.saturating_sub(wallet_part).to_string());
+        self.settled_amount = Some(Money::ZERO.to_string());
     }
 
     /// Fills in the fields of a stock entry that carries out a decision, and returns the entry's kind.
@@ -249,6 +288,10 @@ impl Entry {
             MoveKind::Ship(shipment) => {
                 self.shipment = Some(shipment.to_string());
                 EventKind::StockShipped
+            }
+            MoveKind::Unship(shipment) => {
+                self.shipment = Some(shipment.to_string());
+                EventKind::StockUnshipped
             }
         }
     }

@@ -31,7 +31,7 @@ pub struct Order {
     pub discount: String,
     /// The sum of the lines, less all discounts, plus the tax unless `tax_included`.
     pub total: String,
-    /// The sum of the refunds.
+    /// The sum of the refunds that are not voided.
     pub refunded: String,
     pub refunds: Vec<Refund>,
     #[schema(format = DateTime)]
@@ -68,6 +68,9 @@ pub struct Order {
     pub replaced_by: Option<String>,
     #[schema(required = false)]
     pub metadata: BTreeMap<String, String>,
+    /// The shipments whose parcels never left. They are not in `shipments`.
+    #[schema(required = false)]
+    pub voided_shipments: Vec<VoidedShipment>,
 }
 
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -118,6 +121,24 @@ pub struct Refund {
     /// Whether the refund has cancelled units before they were shipped.
     #[schema(required = false)]
     pub unshipped: bool,
+    /// The part of `amount` that the provider had already given back, as for a chargeback. Do not pay it again.
+    #[schema(value_type = String, required = false)]
+    pub settled_amount: Decimal,
+    /// The provider's id of a settled refund or of its dispute.
+    pub reference: Option<String>,
+    pub voided: Option<RefundVoid>,
+}
+
+/// The void of a refund. The refund itself then shows amounts of 0, and its units stay refunded.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RefundVoid {
+    #[schema(format = DateTime)]
+    pub time: String,
+    pub reason: String,
+    /// The refund's former amount, which can be refunded again.
+    pub amount: String,
+    /// The tax that `amount` contains.
+    pub tax: String,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -136,6 +157,24 @@ pub struct Shipment {
     #[schema(format = DateTime)]
     pub time: String,
     pub lines: Vec<ShippedLine>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct VoidedShipment {
+    pub id: String,
+    #[schema(required)]
+    pub reference: Option<String>,
+    #[schema(format = DateTime)]
+    pub time: String,
+    pub lines: Vec<ShippedLine>,
+    pub voided: ShipmentVoid,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ShipmentVoid {
+    #[schema(format = DateTime)]
+    pub time: String,
+    pub reason: String,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -172,7 +211,13 @@ impl From<orders::Order> for Order {
             external_amount: Decimal(order.external_amount()),
             ship: order.ship,
             fulfilment: order.fulfilment().map(Into::into),
-            shipments: order.shipments.into_iter().map(Shipment::from).collect(),
+            voided_shipments: order.shipments.iter().filter_map(VoidedShipment::new).collect(),
+            shipments: order
+                .shipments
+                .into_iter()
+                .filter(|it| it.voided.is_none())
+                .map(Shipment::from)
+                .collect(),
             customer: order.name.customer.0.into(),
             id: order.name.id.0.into(),
             reference: order.reference,
@@ -209,24 +254,45 @@ impl OrderLine {
 impl Refund {
     fn new(order: &orders::Order, refund: &orders::Refund) -> Self {
         let line = |(line, orders::Returned { quantity, restock })| RefundedLine { line, quantity, restock };
+        let unless_voided = |amount| Decimal(if refund.voided.is_some() { Money::ZERO } else { amount });
+        let settled = refund.settled_amount();
         Self {
             id: refund.id.to_string(),
-            amount: refund.amount.to_string(),
+            amount: unless_voided(refund.amount).to_string(),
             reason: refund.reason.clone(),
             time: time(refund.time),
             lines: refund.lines.iter().copied().map(line).collect(),
-            tax: Decimal(refund.tax),
-            wallet_amount: Decimal(order.refunded_to_wallet(refund)),
-            external_amount: Decimal(order.refunded_externally(refund)),
+            tax: unless_voided(refund.tax),
+            wallet_amount: unless_voided(order.refunded_to_wallet(refund)),
+            external_amount: unless_voided(order.refunded_externally(refund).saturating_sub(settled)),
             unshipped: refund.unshipped,
+            settled_amount: unless_voided(settled),
+            reference: refund.reference.clone(),
+            voided: refund.voided.as_ref().map(|void| RefundVoid {
+                time: time(void.time),
+                reason: void.reason.clone(),
+                amount: refund.amount.to_string(),
+                tax: refund.tax.to_string(),
+            }),
         }
     }
 }
 
 impl From<orders::Shipment> for Shipment {
     fn from(shipment: orders::Shipment) -> Self {
+        let reference = shipment.current_reference().cloned();
         let lines =
             shipment.lines.into_iter().map(|(line, quantity)| ShippedLine { line, quantity }).collect();
-        Self { id: shipment.id.into(), reference: shipment.reference, time: time(shipment.time), lines }
+        Self { id: shipment.id.into(), reference, time: time(shipment.time), lines }
+    }
+}
+
+impl VoidedShipment {
+    /// `None` unless the shipment is voided.
+    fn new(shipment: &orders::Shipment) -> Option<Self> {
+        let void = shipment.voided.as_ref()?;
+        let voided = ShipmentVoid { time: time(void.time), reason: void.reason.clone() };
+        let Shipment { id, reference, time, lines } = shipment.clone().into();
+        Some(Self { id, reference, time, lines, voided })
     }
 }

@@ -3,6 +3,7 @@
 
 use super::fields::bad_body;
 use crate::problem::Problem;
+use kassa_contract::level::Level;
 use kassa_contract::v1::V1Op;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -14,7 +15,7 @@ use utoipa::ToSchema;
 /// Declares two structs with the same fields: `$body` for a single request, and `$row` for use within a bulk request. `$row`
 /// also has fields of its own, such as the ids that a single request has in its path.
 ///
-/// The block `level 3` lists the fields that need cluster level 3. Release 0.2.0 does not know them.
+/// The block `level 3` lists the fields that need cluster level 3 or higher. Release 0.2.0 does not know them.
 macro_rules! with_row {
     (
         $(#[$doc:meta])* $body:ident { $($(#[$about:meta])* $field:ident: $type:ty,)* }
@@ -56,6 +57,7 @@ macro_rules! with_row {
     };
 }
 
+pub mod corrections;
 pub mod customers;
 pub mod items;
 pub mod orders;
@@ -73,6 +75,22 @@ pub trait Body: DeserializeOwned + ToSchema {
     /// the same request would succeed or fail during a rolling upgrade, depending on the pod that takes it.
     fn needs_level_3(&self) -> bool {
         false
+    }
+
+    /// Likewise for cluster level 4, whose fields release 0.3.0 rejects.
+    fn needs_level_4(&self) -> bool {
+        false
+    }
+
+    /// The lowest cluster level at which all pods accept the body.
+    fn level(&self) -> Level {
+        if self.needs_level_4() {
+            Level::CORRECTIONS
+        } else if self.needs_level_3() {
+            Level::COMMERCE
+        } else {
+            Level::LEDGER
+        }
     }
 }
 

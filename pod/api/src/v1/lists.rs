@@ -102,12 +102,14 @@ impl Read {
         };
         Ok(match self {
             Self::Search => {
-                let (filter, paging) = search::parse(&text)?;
-                Json(search::answer(&pod_at(Level::COMMERCE)?, &filter, &paging).await?).into_response()
+                let (wanted, paging, level) = search::parse(&text)?;
+                Json(search::answer(&pod_at(level)?, &wanted, &paging).await?).into_response()
             }
             Self::SalesReport => {
                 let period = Period::parse(&text, jiff::Timestamp::now())?;
-                Json(SalesReport::of(&pod_at(Level::COMMERCE)?, period).await?).into_response()
+                let may_have_voids = check_level(handle, Level::CORRECTIONS).is_ok();
+                Json(SalesReport::of(&pod_at(Level::COMMERCE)?, period, may_have_voids).await?)
+                    .into_response()
             }
             Self::Accounts(module) => {
                 let (query, pod) = prepare()?;
@@ -185,8 +187,10 @@ impl Read {
                 .gives::<Entries>("List a customer's entries, newest first.", &statement(Code::UserNotFound)),
             Self::Orders => operation
                 .gives::<Orders>("List a customer's orders, newest first.", &statement(Code::UserNotFound)),
-            Self::Search => operation
-                .gives::<Orders>("Find orders of all customers, newest first.", &codes(&[Code::BadCursor])),
+            Self::Search => operation.gives::<Orders>(
+                "Find orders of all customers, by default newest first.",
+                &codes(&[Code::BadCursor]),
+            ),
             Self::SalesReport => {
                 operation.gives::<SalesReport>("Sum sales and refunds by day and currency.", &always)
             }

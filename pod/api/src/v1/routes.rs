@@ -1,6 +1,7 @@
 //! The table of `/v1` routes, except for the lists. Each row adds a route to the server and an operation to the OpenAPI document.
 
 use super::answers::{self, CustomersPut, ItemsPut, OrdersPlaced, Rows};
+use super::bodies::corrections::{Tracking, Void};
 use super::bodies::customers::{CustomerRows, WalletAdjustment};
 use super::bodies::items::{ItemRows, NewPrice, StockAdjustment};
 use super::bodies::orders::{Capture, Extension, Refund, Shipment};
@@ -11,7 +12,7 @@ use super::lists::Taken;
 use super::path_ids::PathIds;
 use super::pod::{Pod, check_ledger};
 use super::query::Query;
-use crate::access::Right;
+use crate::access::Right::{self, Warehouse};
 use crate::body::Received;
 use crate::document::{Document, Operation};
 use crate::key::Key;
@@ -27,6 +28,7 @@ use axum::routing::{MethodFilter, on};
 use kassa_books::pages;
 use kassa_books::shapes::{Customer, Entry, Item, Order};
 use kassa_contract::level::Level;
+use kassa_contract::orders::Actor;
 use kassa_contract::request::{Answer, ItemId, Op, RequestId, UserId};
 use kassa_contract::v1::{V1Answer, V1Op};
 use std::sync::Arc;
@@ -41,13 +43,14 @@ pub struct Routes<'a> {
 type Parse = dyn Fn(&PathIds, &[u8]) -> Result<Parsed, Problem> + Sync;
 
 struct Parsed {
-    needs_level_3: bool,
+    level: Level,
     ops: Vec<Arc<V1Op>>,
 }
 
-/// What the handler has to know about a route's body.
-#[derive(Clone, Copy, Default)]
+/// What the handler has to know about a route.
+#[derive(Clone, Copy)]
 struct Kind {
+    right: Right,
     /// The body has rows, and the answer has a result for each.
     is_bulk: bool,
     is_purchase: bool,
@@ -63,6 +66,9 @@ macro_rules! order_paths {
             concat!($order, "/extend"),
             concat!($order, "/refunds/{refund}"),
             concat!($order, "/shipments/{shipment}"),
+            concat!($order, "/refunds/{refund}/void"),
+            concat!($order, "/shipments/{shipment}/void"),
+            concat!($order, "/shipments/{shipment}/reference"),
         ]
     };
 }
@@ -72,11 +78,11 @@ impl Routes<'_> {
     pub fn add_all(&mut self) {
         let (item, customer) = (|it: &PathIds| ItemId(it.account()), |it: &PathIds| UserId(it.account()));
         self.write(Put, "/v1/items/{sku}", "put_item", |it, body: NewPrice| body.check(it.account(), "").map(V1Op::PutItem))
-            .gives::<Item>("Create an item, or set its prices, its locations and whether it is for sale.", &[VersionMismatch, TooManyLocations]);
+            .gives::<Item>("Create an item, or set its name, its prices, its locations and whether it is for sale.", &[VersionMismatch, TooManyLocations]);
         self.bulk::<ItemRows>("/v1/items", "put_items")
             .gives::<ItemsPut>("Create or change up to 128 items. Each is done or refused by itself.", &[]);
         let path = "/v1/items/{sku}/adjustments/{id}";
-        self.write(Put, path, "adjust_stock", move |it, body: StockAdjustment| Ok(V1Op::AdjustStock(item(it), body.check(it.last(), "")?)))
+        self.write_as(Warehouse, Put, path, "adjust_stock", move |it, body: StockAdjustment| Ok(V1Op::AdjustStock(item(it), body.check(it.last(), "")?)))
             .gives::<Entry>("Add, take, count or transfer units.", &[ItemNotFound, LocationNotFound, OutOfStock, IdReused, VersionMismatch, CountBelowHeld, ItemBusy]);
         self.read(path, "get_stock_adjustment", move |it| V1Op::FindStockAdjustment(item(it), it.last()))
             .gives::<Entry>("Show an adjustment of stock.", &[ItemNotFound, AdjustmentNotFound]);
@@ -106,7 +112,7 @@ impl Routes<'_> {
     /// Adds the routes that act on one order. It is called once for each way to address an order: by customer and id, or
     /// by the `ref` that kassa assigned. `by` is appended to the OpenAPI operation ids.
     #[rustfmt::skip]
-    fn add_order(&mut self, [order, capture, release, extend, refund, shipment]: [&'static str; 6], by: &str) {
+    fn add_order(&mut self, [order, capture, release, extend, refund, shipment, void_refund, void_shipment, track]: [&'static str; 9], by: &str) {
         self.read(order, &format!("get_order{by}"), |it| V1Op::FindOrder(it.order()))
             .gives::<Order>("Show an order.", &[OrderNotFound]);
         self.write(Post, capture, &format!("capture_order{by}"), |it, body: Capture| Ok(V1Op::Capture(it.order(), body.reference.map(|it| it.0))))
@@ -115,13 +121,22 @@ impl Routes<'_> {
             .gives::<Order>("End a hold, and make sure that the order is never paid.", &[OrderNotFound, OrderPaid, OrderExpired, OrderReplaced]);
         self.write(Put, refund, &format!("refund_order{by}"), |it, body: Refund| Ok(V1Op::Refund(it.order(), body.check(it.last())?)))
             .gives::<Order>(
-                "Refund lines or an amount, or cancel units that have not been shipped.",
-                &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull, AlreadyShipped, NotShipped, TooManyCurrencies],
+                "Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.",
+                &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull, AlreadyShipped, NotShipped, TooManyCurrencies, VersionMismatch],
             );
         self.write(Post, extend, &format!("extend_order{by}"), |it, body: Extension| Ok(V1Op::Extend(it.order(), body.expires_at.0)))
             .gives::<Order>("Move the end of a hold to a later time.", &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired, OrderReplaced]);
-        self.write(Put, shipment, &format!("ship_order{by}"), |it, body: Shipment| Ok(V1Op::Ship(it.order(), body.check(it.last())?)))
-            .gives::<Order>("Ship committed units.", &[BadLine, OrderNotFound, OrderNotPaid, IdReused, NothingToShip, OrderFull]);
+        self.write_as(Warehouse, Put, shipment, &format!("ship_order{by}"), |it, body: Shipment| Ok(V1Op::Ship(it.order(), body.check(it.last())?)))
+            .gives::<Order>("Ship committed units.", &[BadLine, OrderNotFound, OrderNotPaid, IdReused, NothingToShip, OrderFull, VersionMismatch, ShipmentVoided]);
+        self.write(Post, void_refund, &format!("void_refund{by}"), |it, body: Void| Ok(V1Op::Correct(it.order(), body.of_refund(it.last()))))
+            .gives::<Order>(
+                "Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally failed or reversed its part.",
+                &[OrderNotFound, RefundNotFound, InsufficientCredit, VersionMismatch],
+            );
+        self.write_as(Warehouse, Post, void_shipment, &format!("void_shipment{by}"), |it, body: Void| Ok(V1Op::Correct(it.order(), body.of_shipment(it.last()))))
+            .gives::<Order>("Take back a shipment whose parcel never left.", &[OrderNotFound, ShipmentNotFound, AlreadyReturned, OrderFull, VersionMismatch]);
+        self.write_as(Warehouse, Put, track, &format!("track_shipment{by}"), |it, body: Tracking| Ok(V1Op::Correct(it.order(), body.check(it.last())?)))
+            .gives::<Order>("Give a tracking number to a shipment that has none.", &[OrderNotFound, ShipmentNotFound, ShipmentVoided, IdReused]);
     }
 
     fn read(
@@ -134,8 +149,8 @@ impl Routes<'_> {
             Get,
             path,
             name,
-            Kind::default(),
-            Box::new(move |ids, _| Ok(Parsed { needs_level_3: false, ops: vec![op(ids).into()] })),
+            Kind { right: Right::View, is_bulk: false, is_purchase: false },
+            Box::new(move |ids, _| Ok(Parsed { level: Level::LEDGER, ops: vec![op(ids).into()] })),
         )
     }
 
@@ -146,20 +161,31 @@ impl Routes<'_> {
         name: &str,
         op: impl Fn(&PathIds, B) -> Result<V1Op, Problem> + Sync + 'static,
     ) -> Operation<'_> {
+        self.write_as(Right::Shop, method, path, name, op)
+    }
+
+    fn write_as<B: Body>(
+        &mut self,
+        right: Right,
+        method: HttpMethod,
+        path: &'static str,
+        name: &str,
+        op: impl Fn(&PathIds, B) -> Result<V1Op, Problem> + Sync + 'static,
+    ) -> Operation<'_> {
         let parse = move |ids: &PathIds, body: &[u8]| {
             let body: B = json::parse(body)?;
-            Ok(Parsed { needs_level_3: body.needs_level_3(), ops: vec![op(ids, body)?.into()] })
+            Ok(Parsed { level: body.level(), ops: vec![op(ids, body)?.into()] })
         };
-        let kind = Kind { is_bulk: false, is_purchase: B::IS_PURCHASE };
+        let kind = Kind { right, is_bulk: false, is_purchase: B::IS_PURCHASE };
         self.add(method, path, name, kind, Box::new(parse)).takes::<B>(!B::MAY_BE_EMPTY)
     }
 
     fn bulk<B: Bulk>(&mut self, path: &'static str, name: &str) -> Operation<'_> {
         let parse = |_: &PathIds, body: &[u8]| {
             let body: B = json::parse(body)?;
-            Ok(Parsed { needs_level_3: body.needs_level_3(), ops: body.into_ops()? })
+            Ok(Parsed { level: body.level(), ops: body.into_ops()? })
         };
-        let kind = Kind { is_bulk: true, is_purchase: B::IS_PURCHASE };
+        let kind = Kind { right: Right::Shop, is_bulk: true, is_purchase: B::IS_PURCHASE };
         self.add(Post, path, name, kind, Box::new(parse)).takes::<B>(true)
     }
 
@@ -168,13 +194,15 @@ impl Routes<'_> {
         method: HttpMethod,
         path: &'static str,
         name: &str,
-        Kind { is_bulk, is_purchase }: Kind,
+        Kind { right, is_bulk, is_purchase }: Kind,
         parse: Box<Parse>,
     ) -> Operation<'_> {
-        let (filter, right) = if method == Get {
-            (MethodFilter::GET, Right::View)
+        let filter = if method == Get {
+            MethodFilter::GET
+        } else if method == Put {
+            MethodFilter::PUT
         } else {
-            (if method == Put { MethodFilter::PUT } else { MethodFilter::POST }, Right::Shop)
+            MethodFilter::POST
         };
         // Leak the parser to give the handler a `'static` reference. That costs no memory, because no route's `parse` closure
         // captures any data, so each has size zero.
@@ -185,10 +213,15 @@ impl Routes<'_> {
                                  request: Request| {
             let timer =
                 if is_purchase { shop.tally().begin_purchase(path) } else { shop.tally().begin(path) };
-            let key = shop.gate.check(request.headers(), right).and(key);
+            let actor = if is_purchase {
+                shop.gate.check(request.headers(), right).map(|()| None)
+            } else {
+                shop.gate.identify(request.headers(), right)
+            };
             let body = request.into_parts().0.extensions.remove::<Arc<Received>>().unwrap_or_default();
-            let answer =
-                async { serve(&shop, key?, taken, &body.bytes, parse, is_bulk).await }.await.into_response();
+            let answer = async { serve(&shop, (actor?, key?), taken, &body.bytes, parse, is_bulk).await }
+                .await
+                .into_response();
             timer.answered(answer.status());
             answer
         };
@@ -200,23 +233,23 @@ impl Routes<'_> {
 
 async fn serve(
     shop: &Shop,
-    Key(key, id): Key,
+    (actor, Key(key, id)): (Option<Actor>, Key),
     (path, RawQuery(query)): Taken,
     body: &[u8],
     parse: &Parse,
     is_bulk: bool,
 ) -> Result<Response, Problem> {
     Query::parse(query.as_deref().unwrap_or_default(), &[])?;
-    let Parsed { needs_level_3, ops } = parse(&PathIds::parse(path)?, body)?;
+    let Parsed { level, ops } = parse(&PathIds::parse(path)?, body)?;
     check_ledger(&shop.handle)?;
-    if needs_level_3 {
-        check_level(&shop.handle, Level::COMMERCE)?;
+    if level > Level::LEDGER {
+        check_level(&shop.handle, level)?;
     }
     // A bulk request has one operation per row. Each gets its own id for tracing: the hashed request id plus the row's index.
     // Looking up the request id therefore finds only the trace of the first row.
     let request = |n: u64, op: Arc<V1Op>| kassa_contract::request::Request {
         key: op.key(key),
-        op: Op::V1(op),
+        op: actor.iter().fold(Op::V1(op), Op::with_actor),
         id: RequestId(id.0.wrapping_add(n)),
     };
     let mut results =

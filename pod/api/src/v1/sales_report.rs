@@ -10,8 +10,9 @@ use kassa_books::sales;
 use kassa_books::shapes::ledger_time;
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::sales::{REPORT_DAYS_MAX, SalesSums};
+use kassa_contract::sales::{REPORT_DAYS_MAX, SalesByCurrency, SalesSums};
 use serde::Serialize;
+use std::collections::BTreeSet;
 use utoipa::ToSchema;
 use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 
@@ -19,19 +20,32 @@ pub const PARAMETERS: &[&str] = &["from", "to", "zone"];
 
 #[derive(Serialize, ToSchema)]
 pub struct SalesReport {
-    /// Sorted by day and currency. A day has rows only for the currencies with a sale or a refund.
+    /// Sorted by day and currency. A day has rows only for the currencies with a sale, a refund or a void.
     data: Vec<SalesRow>,
     /// Whether orders from before cluster level 3 are missing, because they are still being indexed.
     truncated: bool,
 }
 
 impl SalesReport {
-    pub async fn of(pod: &Pod, Period { days, midnights }: Period) -> Result<Self, Problem> {
-        let sales = sales::by_day(pod, &midnights).await?;
-        let rows = days.into_iter().zip(&sales.days).flat_map(|(day, by_currency)| {
-            by_currency.iter().map(move |(currency, sums)| SalesRow::new(day, *currency, sums))
-        });
-        Ok(Self { data: rows.collect(), truncated: sales.truncated })
+    pub async fn of(
+        pod: &Pod,
+        Period { days, midnights }: Period,
+        may_have_voids: bool,
+    ) -> Result<Self, Problem> {
+        // Read the voids first, so that the report never has a void that is newer than its sums of refunds.
+        let voids = if may_have_voids {
+            sales::voids_by_day(pod, &midnights).await?.days
+        } else {
+            vec![SalesByCurrency::new(); days.len()]
+        };
+        let (sales, mut data) = (sales::by_day(pod, &midnights).await?, Vec::new());
+        for (day, (sold, voided)) in days.into_iter().zip(sales.days.iter().zip(&voids)) {
+            for currency in BTreeSet::from_iter(sold.keys().chain(voided.keys())) {
+                let [sums, voided] = [sold, voided].map(|it| it.get(currency).copied().unwrap_or_default());
+                data.push(SalesRow::new(day, *currency, &sums, &voided));
+            }
+        }
+        Ok(Self { data, truncated: sales.truncated })
     }
 }
 
@@ -60,12 +74,24 @@ struct SalesRow {
     external_sales: String,
     /// The part of `refunds` that went to wallets.
     wallet_refunds: String,
-    /// The part of `refunds` that payment providers have to pay.
+    /// The part of `refunds` that payment providers have to pay, or have settled.
     external_refunds: String,
+    /// The refunds of any day that were voided on this day. Subtract this amount from `refunds`.
+    #[schema(required = false)]
+    voided_refunds: String,
+    /// The tax that `voided_refunds` contains.
+    #[schema(required = false)]
+    voided_tax: String,
+    /// The part of `voided_refunds` that was taken back from wallets.
+    #[schema(required = false)]
+    voided_wallet_refunds: String,
+    /// The part of `voided_refunds` that payment providers have failed to pay, or have reversed.
+    #[schema(required = false)]
+    voided_external_refunds: String,
 }
 
 impl SalesRow {
-    fn new(day: Date, currency: Option<Currency>, sums: &SalesSums) -> Self {
+    fn new(day: Date, currency: Option<Currency>, sums: &SalesSums, voided: &SalesSums) -> Self {
         Self {
             day: day.to_string(),
             currency: currency.map(|currency| currency.to_string()),
@@ -79,6 +105,10 @@ impl SalesRow {
             external_sales: sums.sales.minus(sums.wallet_sales).to_string(),
             wallet_refunds: sums.wallet_refunds.to_string(),
             external_refunds: sums.refunds.minus(sums.wallet_refunds).to_string(),
+            voided_refunds: voided.refunds.to_string(),
+            voided_tax: voided.refunded_tax.to_string(),
+            voided_wallet_refunds: voided.wallet_refunds.to_string(),
+            voided_external_refunds: voided.refunds.minus(voided.wallet_refunds).to_string(),
         }
     }
 }

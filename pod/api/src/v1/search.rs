@@ -8,31 +8,39 @@ use jiff::Timestamp;
 use kassa_books::search;
 use kassa_books::shapes::{List, Order, ledger_time};
 use kassa_contract::ledger::LedgerTime;
+use kassa_contract::level::Level;
 use kassa_contract::request::ItemId;
-use kassa_contract::search::{Awaited, OrderFilter};
+use kassa_contract::search::{Awaited, OrderSearch};
 use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
 use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 
-pub const PARAMETERS: &[&str] = &["limit", "cursor", "id", "reference", "state", "fulfilment", "from", "to"];
+pub const PARAMETERS: &[&str] =
+    &["limit", "cursor", "id", "reference", "state", "fulfilment", "from", "to", "sku", "order"];
 
-pub async fn answer(pod: &Pod, filter: &OrderFilter, paging: &Query) -> Result<List<Order>, Problem> {
-    let page = search::orders(pod, filter, paging.cursor.as_deref(), paging.limit).await?;
+pub async fn answer(pod: &Pod, wanted: &OrderSearch, paging: &Query) -> Result<List<Order>, Problem> {
+    let page = search::find_orders(pod, wanted, paging.cursor.as_deref(), paging.limit).await?;
     Ok(List { truncated: page.truncated, ..List::new(page.data.into_iter().map(Order::from), page.cursor) })
 }
 
-pub fn parse(text: &str) -> Result<(OrderFilter, Query), Problem> {
-    let (mut filter, mut paging) = (OrderFilter::default(), Query::first_page());
-    query::for_each(text, PARAMETERS, &[], &mut |name, value| match name {
+/// Also returns the cluster level that the parameters need. Release 0.3.0 rejects `order` even with its default value.
+pub fn parse(text: &str) -> Result<(OrderSearch, Query, Level), Problem> {
+    let (mut wanted, mut paging) = (OrderSearch::default(), Query::first_page());
+    let names = query::for_each(text, PARAMETERS, &[], &mut |name, value| match name {
         "limit" | "cursor" => paging.take(name, value),
-        _ => add_condition(&mut filter, name, value),
+        _ => add_condition(&mut wanted, name, value),
     })?;
+    let filter = &wanted.filter;
     if filter.to.is_some() && filter.to < filter.from {
         return Err(query::bad("to", "is before `from`: swap the two"));
+    } else if wanted.sku.is_some() && filter.awaits.is_none() {
+        return Err(query::bad("sku", "finds only open orders: add `state=held` or `fulfilment=open`"));
     }
-    Ok((filter, paging))
+    let level = if names.iter().any(|name| name == "order") { Level::CORRECTIONS } else { wanted.level() };
+    Ok((wanted, paging, level))
 }
 
-fn add_condition(filter: &mut OrderFilter, name: &str, value: &str) -> Result<(), String> {
+fn add_condition(wanted: &mut OrderSearch, name: &str, value: &str) -> Result<(), String> {
+    let filter = &mut wanted.filter;
     match (name, value) {
         (_, "") => return Err("is empty: send a value, or leave the parameter out".to_owned()),
         ("id", _) => filter.id = Some(check_id(value).map(|()| value.into())?),
@@ -53,6 +61,9 @@ fn add_condition(filter: &mut OrderFilter, name: &str, value: &str) -> Result<()
             return Err("is not `open`, which finds the orders with units to ship, partly shipped ones too"
                 .to_owned());
         }
+        ("sku", _) => wanted.sku = Some(check_id(value).map(|()| value.into())?),
+        ("order", "newest" | "oldest") => wanted.oldest_first = value == "oldest",
+        ("order", _) => return Err("is neither `newest` nor `oldest`".to_owned()),
         ("from", _) => filter.from = Some(parse_time(value)?),
         _ => filter.to = Some(parse_time(value)?),
     }
@@ -86,6 +97,14 @@ pub fn describe(name: &str) -> (&'static str, Schema) {
         ),
         "from" => ("Only orders that were created at or after this time.", time()),
         "to" => ("Only orders that were created before this time.", time()),
+        "sku" => (
+            "Only orders that hold units of this item, or have some left to ship. It needs `state` or `fulfilment`.",
+            <ItemId as Argument>::schema().into(),
+        ),
+        "order" => (
+            "Which orders come first. The default is `newest`.",
+            text().enum_values(Some(["newest", "oldest"])).into(),
+        ),
         _ => query::describe(name),
     }
 }

@@ -140,8 +140,11 @@ impl Books {
                     .push(format!("{id} had {before} and changed by {delta}, but has {balance}"));
             }
         }
-        // Skip refunds. The demo makes none, so they come from another client.
-        let is_refund = matches!(entry.kind.as_str(), "order.refunded" | "order.credited" | "stock.returned");
+        // Skip refunds and their voids. The demo makes none, so they come from another client.
+        let is_refund = matches!(
+            entry.kind.as_str(),
+            "order.refunded" | "order.credited" | "order.refund_voided" | "stock.returned"
+        );
         let Some(id) = order.filter(|id| !is_refund && !self.given_up.contains(*id)) else { return };
         let paid = if entry.kind == "order.paid" { number(&entry.amount) } else { 0 };
         match self.open.get_mut(id) {

@@ -100,7 +100,8 @@ async fn each_query_parameter_is_documented_and_goes_with_the_defaults_of_the_ot
         for given in &parameters {
             let others = parameters.iter().filter(|it| *it != given && !it["schema"]["default"].is_null());
             let defaults = others.map(|it| format!("&{}={}", name(it), it["schema"]["default"]));
-            let query = format!("{}={}{}", name(given), example(given), defaults.collect::<String>());
+            let needed = if name(given) == "sku" { "&state=held" } else { "" };
+            let query = format!("{}={}{needed}{}", name(given), example(given), defaults.collect::<String>());
             // `unavailable` proves that the query was accepted. This test runs no event loop, so every valid `/v1` request gets
             // that error.
             assert_eq!(operation.send(&query, "").await.code(), "unavailable", "{path}?{query}");

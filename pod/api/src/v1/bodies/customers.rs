@@ -44,7 +44,7 @@ impl WalletAdjustment {
         if let Some((currency, amount)) = currency.zip(Money::from_units(delta.abs())) {
             currency.check_coins(amount, format_args!("{at}/delta"))?;
         }
-        Ok(v1::WalletAdjustment { id, delta, reason, currency: currency.map(|it| it.code) })
+        Ok(v1::WalletAdjustment { id, delta, reason, currency: currency.map(|it| it.code), actor: None })
     }
 }
 

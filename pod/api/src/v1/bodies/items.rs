@@ -15,7 +15,7 @@ use std::sync::Arc;
 use utoipa::ToSchema;
 
 with_row! {
-    /// An item's new settings. Send at least one of `price`, `prices`, `for_sale` and `locations`. The others stay as they are.
+    /// An item's new settings. Send at least one of `price`, `prices`, `for_sale`, `locations` and `name`. The others stay as they are.
     NewPrice {
         /// The price in the unnamed currency.
         #[schema(inline)]
@@ -33,6 +33,9 @@ with_row! {
         /// The ids of locations to add, unless the item has them. A location is never removed, and an item takes 64.
         #[schema(value_type = Option<BTreeSet<String>>, max_items = 64)]
         locations: Option<Ids<LOCATIONS_MAX>>,
+        /// A name for people to read, of up to 256 bytes. The empty text removes the name.
+        #[schema(value_type = Option<String>, max_length = 256)]
+        name: Option<Note>,
     }
     /// One item in a bulk request. Its new settings and its stock adjustment take effect together, or not at all.
     ItemRow {
@@ -47,13 +50,17 @@ impl Body for NewPrice {
     fn needs_level_3(&self) -> bool {
         self.has_field_of_level_3()
     }
+
+    fn needs_level_4(&self) -> bool {
+        self.name.is_some()
+    }
 }
 
 impl NewPrice {
     /// Validates the settings. `at` is this object's JSON Pointer within the body, for error messages.
     pub fn check(self, sku: AccountId, at: &str) -> Result<v1::ItemRow, Problem> {
         if self.price.is_none() && !self.has_field_of_level_3() {
-            let what = "missing field `price`: send `price`, `prices`, `for_sale` or `locations`";
+            let what = "missing field `price`: send `price`, `prices`, `for_sale`, `locations` or `name`";
             return Err(bad_body(format!("{at}/price"), what));
         }
         Ok(v1::ItemRow {
@@ -67,6 +74,8 @@ impl NewPrice {
                 .map(|it| it.0.into_iter().map(|(currency, price)| (currency.code, price.0)).collect()),
             for_sale: self.for_sale,
             locations: self.locations.map(|it| it.0).unwrap_or_default(),
+            name: self.name.map(|it| it.0),
+            actor: None,
         })
     }
 }
@@ -137,6 +146,7 @@ impl StockAdjustment {
             if_version: self.if_version.map(|it| it.0),
             location,
             from,
+            actor: None,
         })
     }
 }
@@ -154,6 +164,10 @@ impl Body for ItemRows {
             row.has_field_of_level_3()
                 || row.adjustment.as_ref().is_some_and(|it| it.0.has_field_of_level_3())
         })
+    }
+
+    fn needs_level_4(&self) -> bool {
+        self.rows.0.iter().any(|row| row.name.is_some())
     }
 }
 

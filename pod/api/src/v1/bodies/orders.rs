@@ -61,6 +61,14 @@ pub struct Refund {
     /// `wallet` makes the whole refund store credit. By default the provider pays back first, and the wallet gets the rest.
     #[schema(value_type = Option<String>, pattern = "^wallet$")]
     to: Option<ToWallet>,
+    /// Records money that the provider has already given back, as for a chargeback. It needs `amount`, and cannot go with `to`.
+    settled: Option<bool>,
+    /// With `settled`: the provider's id of the refund or of the dispute.
+    #[schema(value_type = Option<String>, max_length = 256)]
+    reference: Option<Note>,
+    /// The request is refused unless the order's current `version` equals this number. A repeat ignores this field.
+    #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
+    if_version: Option<Count>,
 }
 
 /// Units to refund from one line of the order. Name that line by either `line` or `sku`.
@@ -83,12 +91,25 @@ impl Body for Refund {
     fn needs_level_3(&self) -> bool {
         self.tax.is_some() || self.unshipped.is_some() || self.to.is_some()
     }
+
+    fn needs_level_4(&self) -> bool {
+        self.settled.is_some() || self.reference.is_some() || self.if_version.is_some()
+    }
 }
 
 impl Refund {
     pub fn check(self, id: AccountId) -> Result<RefundRequest, Problem> {
-        let unshipped = self.unshipped.unwrap_or_default();
-        if self.tax.is_some() && self.amount.is_none() {
+        let (unshipped, settled) = (self.unshipped.unwrap_or_default(), self.settled.unwrap_or_default());
+        if settled && self.amount.is_none() {
+            return Err(bad_body(
+                "/amount",
+                "a settled refund has no default: send what the provider gave back",
+            ));
+        } else if settled && self.to.is_some() {
+            return Err(bad_body("/to", "the provider has already paid a settled refund: leave this out"));
+        } else if !settled && self.reference.is_some() {
+            return Err(bad_body("/reference", "only a refund with `\"settled\": true` takes a reference"));
+        } else if self.tax.is_some() && self.amount.is_none() {
             return Err(bad_body("/tax", "it is a part of `amount`: send that too, or leave this out"));
         } else if self.lines.is_none() && self.amount.is_none() && !unshipped {
             return Err(bad_body("", "it has neither `lines` nor `amount`: send one of them, or both"));
@@ -107,6 +128,10 @@ impl Refund {
             tax: self.tax.map(|it| it.0),
             unshipped,
             to_wallet: self.to.is_some_and(|it| it.0),
+            settled,
+            reference: self.reference.map(|it| it.0),
+            if_version: self.if_version.map(|it| it.0),
+            actor: None,
         })
     }
 }
@@ -122,6 +147,9 @@ pub struct Shipment {
     /// The carrier's tracking number, for example.
     #[schema(value_type = Option<String>, max_length = 256)]
     reference: Option<Note>,
+    /// The request is refused unless the order's current `version` equals this number. A repeat ignores this field.
+    #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
+    if_version: Option<Count>,
 }
 
 /// Units to ship from one line of the order. Name that line by either `line` or `sku`.
@@ -144,6 +172,10 @@ impl Body for Shipment {
     fn needs_level_3(&self) -> bool {
         true
     }
+
+    fn needs_level_4(&self) -> bool {
+        self.if_version.is_some()
+    }
 }
 
 impl Shipment {
@@ -153,7 +185,13 @@ impl Shipment {
         };
         let lines =
             self.lines.into_iter().flat_map(|it| it.0).enumerate().map(line).collect::<Result<_, _>>()?;
-        Ok(ShipmentRequest { id, lines, reference: self.reference.map(|it| it.0) })
+        Ok(ShipmentRequest {
+            id,
+            lines,
+            reference: self.reference.map(|it| it.0),
+            if_version: self.if_version.map(|it| it.0),
+            actor: None,
+        })
     }
 }
 

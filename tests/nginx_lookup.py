@@ -92,6 +92,8 @@ def start(folder):
     (folder / "nginx.conf").write_text(conf.replace("proxy_read_timeout 2s", "proxy_read_timeout 8s"))
     (folder / "resolv.conf").write_text("search shop.svc.test svc.test\nnameserver 127.0.0.1\noptions ndots:5\n")
     script = (BASE / "nginx-start.sh").read_text().replace(":8000", f":{PODS}").replace("resolver $server", f"resolver $server:{NAMES}")
+    # The service of all ready pods leads to the last pod.
+    script = script.replace("server kassa:", f"server {address(11)}:")
     for place in ["/tmp/", "/config/", "/etc/"]:
         script = script.replace(place, "@")
     nginx = subprocess.Popen(["sh", "-c", script.replace("@", f"{folder}/")])
@@ -139,6 +141,14 @@ def check():
     assert answer[0] == 200 and len(answer[1]) == 2, f"a repeated batch has less time than the first attempt: {answer}"
 
     ready.extend(range(3, 12))
+    on_request.clear()
+    wait_for_pods(range(12))
+    on_request.update({pod: lambda: None for pod in range(3)} | {3: leaves_during_its_request})
+    while 3 not in (answer := put())[1]:
+        assert answer[0] == 200, f"a request fails without the first three pods: {answer}"
+    assert answer[0] == 200, f"a change of the list needs one of the first three pods: {answer}"
+
+    ready.append(3)
     on_request.clear()
     wait_for_pods(range(12))
     on_request.update({pod: lambda: 503 for pod in range(12)})

@@ -72,6 +72,10 @@ spec:
             # Three form the cluster, whatever `replicas` says, and the others join it.
             - {name: KASSA_CLUSTER_PODS, value: "3"}
             - {name: KASSA_CLUSTER_STATEFULSET, value: kassa}
+            # The default of `cluster.zone`. Kubernetes 1.35 and newer copy this label from the node. Before that, it is empty.
+            - name: POD_TOPOLOGY_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
             # IPv6 and IPv4, whichever the pod has.
             - {name: KASSA_HTTP, value: "[::]:8000"}
             - {name: KASSA_OPERATOR, value: "[::]:8100"}

@@ -16,4 +16,5 @@ resolver $server valid=2s;
 resolver_timeout 2s;
 server kassa-ready.$domain:8000 resolve weight=$weight max_fails=1 fail_timeout=1s;
 END
+echo 'server kassa:8000 backup max_fails=0;' >/tmp/any-pod.conf
 exec nginx -e stderr -c /config/nginx.conf

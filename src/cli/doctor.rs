@@ -10,7 +10,7 @@ use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_runtime::faults::SlowDisk;
 use kassa_server::operator::builds::{self, Builds};
-use kassa_server::operator::findings::{self, Finding, Kind};
+use kassa_server::operator::findings::{self, Finding, Kind, zones};
 use kassa_server::operator::report::{self, Report, Usage};
 use kassa_server::operator::vitals::probe;
 use rustix::process::{Resource, getrlimit};
@@ -29,7 +29,7 @@ Example:
   kassa doctor --url http://10.0.0.1:8100      one pod is enough: it asks the others
   kassa doctor --machine /var/lib/kassa        before the first start: would a pod run well here?
 
-It checks the sync time and free space of each disk, file descriptors, memory, clocks, certificates, tokens, settings that
+It checks the sync time and free space of each disk, file descriptors, memory, clocks, certificates, tokens, zones, settings that
 differ between pods, and links that are cut, slow or work only one way. It takes a few seconds, and changes nothing.
 Exit codes: 0 nothing found, 1 something found, 3 the pods refuse the request.")]
 pub struct DoctorArgs {
@@ -69,7 +69,9 @@ pub fn run(args: &DoctorArgs) -> anyhow::Result<Exit> {
         }
     };
     found.sort();
-    let builds = Builds::of(&reports.iter().map(|report| &report.status).collect::<Vec<_>>());
+    let statuses: Vec<_> = reports.iter().map(|report| &report.status).collect();
+    let mut builds = Builds::of(&statuses);
+    builds.hints.extend(zones::hint(&statuses));
     print::line(&if args.json {
         format!(
             "{:#}",
@@ -110,9 +112,11 @@ fn text(found: &[Finding], reports: &[Report], builds: &Builds) -> String {
         count => format!("{count} findings, the worst first"),
     };
     let told = found.iter().map(|it| format!("{}\n  means  {}\n  do     {}", it.what, it.means, it.advice));
+    let statuses: Vec<_> = reports.iter().map(|report| &report.status).collect();
     let measured = (!reports.is_empty()).then(|| {
         builds
             .lines()
+            .chain(zones::layout(&statuses))
             .chain(report::last_backup(reports))
             .chain([table(reports)])
             .collect::<Vec<_>>()

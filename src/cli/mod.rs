@@ -76,6 +76,8 @@ enum Command {
         #[command(flatten)]
         args: up::UpArgs,
         #[command(flatten)]
+        zones: up::ZoneArgs,
+        #[command(flatten)]
         fixture: up::FixtureArgs,
     },
     /// Run one pod
@@ -199,7 +201,7 @@ fn run_command() -> anyhow::Result<Exit> {
         data::interrupt::listen()?;
     }
     match command {
-        Command::Up { args, fixture } => up::run_with(&args, fixture).map(|()| Exit::Done),
+        Command::Up { args, zones, fixture } => up::run_with(&args, zones, fixture).map(|()| Exit::Done),
         Command::Serve(args) => serve::run(&args),
         Command::Status(args) => status::run(&args),
         Command::Doctor(args) => doctor::run(&args),

@@ -16,6 +16,7 @@ use kassa_contract::status::{ShardStatus, Status};
 use kassa_runtime::clock::wall_us;
 use kassa_server::loss;
 use kassa_server::operator::builds::Builds;
+use kassa_server::operator::findings::zones;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -98,7 +99,9 @@ fn text(survey: &Survey, problems: &[String], each_shard: bool) -> String {
     let shards = newest(&statuses);
     let mut parts = vec![verdict::shown(survey, &shards, problems)];
     parts.extend(copies(&shards).and_then(loss::warning).map(str::to_owned));
+    parts.extend(zones::findings(&statuses).iter().map(|finding| format!("warning: {}", finding.what)));
     parts.extend(Builds::of(&statuses).lines());
+    parts.extend(zones::layout(&statuses));
     parts.extend(verdict::locks(&statuses));
     parts.extend(moves::left(&statuses));
     parts.extend(moves::too_wide(&statuses));

@@ -193,3 +193,21 @@ tests:
               description: A mistake or the loss of all disks would cost everything since the last backup.
               runbook: docs/troubleshooting.md#kassabackupold
       - {alertname: KassaBackupOld, eval_time: 32m, exp_alerts: []}
+
+  - name: replicas leave one zone within ten minutes, and another zone stays critical for twenty
+    interval: 1m
+    input_series:
+      - {series: 'kassa_zone_critical{job="kassa", instance="a", zone="north"}', values: 1x10 0x15}
+      - {series: 'kassa_zone_critical{job="kassa", instance="a", zone="south"}', values: 1x20 0x5}
+      - {series: 'kassa_zone_critical{job="kassa", instance="b", zone="south"}', values: 1x20 0x5}
+    alert_rule_test:
+      - {alertname: KassaZoneCritical, eval_time: 10m, exp_alerts: []}
+      - alertname: KassaZoneCritical
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: kassa, zone: south, severity: warning}
+            exp_annotations:
+              summary: The loss of zone south would stop sales
+              description: A shard or the cluster group has no majority without that zone.
+              runbook: docs/troubleshooting.md#kassazonecritical
+      - {alertname: KassaZoneCritical, eval_time: 22m, exp_alerts: []}

@@ -27,7 +27,7 @@ sed '1,/^spec:/d; s/^  //' "$here/rules.yaml" >"$work/kassa.rules.yaml"
 cp tests/monitoring/rules.yaml "$work/rules.test.yaml"
 promtool test rules "$work/rules.test.yaml"
 sed -n 's/^ *runbook: //p' "$here/rules.yaml" | while IFS='#' read -r file alert; do
-  grep -qix "## $alert" "$file" || { echo "$file says nothing of $alert"; exit 1; }
+  grep -qix "### $alert" "$file" || { echo "$file says nothing of $alert"; exit 1; }
 done
 
 prometheus=http://127.0.0.1:$((port + 50))
@@ -72,7 +72,7 @@ fi
 
 webhooks_metrics=127.0.0.1:$((port + 51))
 start_prometheus
-start_cluster --tls
+start_cluster --tls --zones 3
 # The component's own configuration, on this machine's ports. The load makes no event of the chosen type.
 echo "whsec_$(head -c 32 /dev/urandom | base64)" >"$work/secrets"
 sed "s|/data|$work|; s|/secrets/|$work/|; s|\[::\]:8300|$webhooks_metrics|; s|kassa:8000|127.0.0.1:$port|

@@ -100,6 +100,15 @@ spec:
             summary: "{{ $value }} pods wait with an empty volume"
             description: Until a pod is refilled, its shards do not bear the loss of another.
             runbook: docs/troubleshooting.md#kassavolumelost
+        # A new or upgraded cluster needs some time to move its replicas.
+        - alert: KassaZoneCritical
+          expr: max by (job, zone) (kassa_zone_critical{job="kassa"}) == 1
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "The loss of zone {{ $labels.zone }} would stop sales"
+            description: A shard or the cluster group has no majority without that zone.
+            runbook: docs/troubleshooting.md#kassazonecritical
         - alert: KassaMemoryHigh
           expr: process_resident_memory_bytes{job="kassa"} / kassa_memory_limit_bytes{job="kassa"} > 0.9
           for: 5m

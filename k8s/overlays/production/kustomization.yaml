@@ -20,3 +20,4 @@ images:
     newTag: 0.4.0
 patches:
   - path: kassa.yaml
+  - path: nginx.yaml

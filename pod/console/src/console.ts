@@ -7,6 +7,7 @@ import { refreshMoney } from "./money";
 import { showPods } from "./pods";
 import { follow, post } from "./server";
 import type { Overview, Trial } from "./types";
+import { showZones } from "./zones";
 
 /** With these, some customers cannot buy. */
 const GRAVE = ["no_cluster", "minority", "no_leader"];
@@ -61,6 +62,7 @@ follow(
     const { overview, trial, now_s } = update;
     showConnection(true);
     showFindings(overview);
+    showZones(overview, trial);
     showPods(overview, trial);
     if (trial) showTrial(trial);
     refreshMoney();

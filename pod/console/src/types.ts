@@ -17,7 +17,18 @@ export interface Move { shard: string; from: number; to: number }
 
 export interface Builds { level: number | null; hints: string[] }
 
-export interface Overview { findings: Finding[]; builds: Builds; backup: string | null; pods: Pod[]; wanted: number; left_to_move: number; moves: Move[] }
+export interface Overview {
+  findings: Finding[];
+  builds: Builds;
+  backup: string | null;
+  pods: Pod[];
+  /** Missing once the pod behind an open page has gone back to an older release. */
+  zones?: Record<number, string>;
+  critical_zones?: string[];
+  wanted: number;
+  left_to_move: number;
+  moves: Move[];
+}
 
 export type Point = [second: number, outcomes: number[], percentilesUs: (number | null)[]];
 
@@ -50,7 +61,7 @@ export interface Trace {
 
 // The ledger. The other side is core/books/src/shapes.rs, and pod/server/src/operator/ledger.rs.
 
-export interface Today { sales: number; sold: string; refunds: number; refunded: string; exact: boolean }
+export interface Today { sales: number; sold: string; refunds: number; refunded: string; voided?: string; exact: boolean }
 
 export interface Entry {
   kind: string;

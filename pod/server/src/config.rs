@@ -27,6 +27,9 @@ const NOT_KEYS: [&str; 5] = ["KASSA_CONFIG", "KASSA_TOKEN", "KASSA_LOG", "KASSA_
 /// Parts of the names of variables that Kubernetes sets for each service, such as `KASSA_SERVICE_HOST`. Such variables cause no
 /// warning about an unknown key.
 const OF_SERVICES: [&str; 3] = ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT_"];
+/// The Kubernetes manifests pass `cluster.zone` in this variable, which `KASSA_CLUSTER_ZONE` overrides. They cannot use that
+/// name, because release 0.1.0 exits on an unknown `KASSA_` variable, and a pod must be able to go back to that release.
+const ZONE_LABEL: &str = "POD_TOPOLOGY_ZONE";
 
 /// The name of a key's environment variable.
 fn variable(key: &str) -> String {
@@ -59,6 +62,9 @@ impl Environment {
             |name: &str| name.ends_with("_PORT") || OF_SERVICES.iter().any(|part| name.contains(part));
         let mut environment = Self::default();
         for (name, text) in variables {
+            if name == ZONE_LABEL && !text.is_empty() {
+                environment.settings.insert(0, Setting::new(ZONE_LABEL, "cluster.zone", &text));
+            }
             let Some(rest) = name.strip_prefix("KASSA_") else { continue };
             if let Some(key) = keys.get(&name) {
                 environment.settings.push(Setting::new(name, key, text));

@@ -14,6 +14,7 @@ pub mod nginx;
 mod pods;
 mod ports;
 mod welcome;
+mod zones;
 
 #[doc(hidden)]
 pub use {super::prepare_for_laboratory as prepare_new, kassa_maintenance::data::layout};
@@ -43,6 +44,7 @@ use std::pin::pin;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use welcome::Welcome;
+pub(super) use zones::ZoneArgs;
 
 /// By default, nginx's port is this much lower than the port of pod 0.
 pub const NGINX_BELOW: u16 = 100;
@@ -55,6 +57,7 @@ const FOLLOW_EVERY: Duration = Duration::from_millis(500);
 Example:
   kassa up --pods 5 --fresh        five pods, on an emptied ./kassa-data
   kassa up --pods 5 --payment-pods 3 --data five    payment on three of them, stock on all
+  kassa up --pods 6 --zones 3 --data six    survives the loss of a zone, with both of its pods
   kassa up --pods 1 --data one     a single pod, to try things out: if its disk is lost, all is lost
   kassa up --pods 1 --free-ports --temporary --json --until-stdin-closes    a fixture for a shop's tests
 
@@ -94,18 +97,19 @@ pub struct UpArgs {
 /// # Errors
 /// If a flag is wrong, a port is taken, kassa did not make the data directory, or no pod keeps running.
 pub fn run(args: &UpArgs) -> anyhow::Result<()> {
-    run_with(args, FixtureArgs::default())
+    run_with(args, ZoneArgs::default(), FixtureArgs::default())
 }
 
-pub(super) fn run_with(args: &UpArgs, fixture: FixtureArgs) -> anyhow::Result<()> {
+pub(super) fn run_with(args: &UpArgs, zones: ZoneArgs, fixture: FixtureArgs) -> anyhow::Result<()> {
     kassa_client::runtime()?.block_on(async {
         // Listen first, so that no signal ends the process before the temporary directory is deleted.
         let stop = stop_requested(fixture.until_stdin_closes)?;
         if !fixture.temporary {
-            return run_cluster(args, fixture, stop).await;
+            return run_cluster(args, zones, fixture, stop).await;
         }
         let directory = fixture::temporary_directory()?;
-        run_cluster(&UpArgs { data: directory.path().to_owned(), ..args.clone() }, fixture, stop).await?;
+        run_cluster(&UpArgs { data: directory.path().to_owned(), ..args.clone() }, zones, fixture, stop)
+            .await?;
         directory.close().context("cannot delete the temporary directory")
     })
 }
@@ -127,14 +131,16 @@ fn stop_requested(until_stdin_closes: bool) -> anyhow::Result<impl Future<Output
 
 async fn run_cluster(
     args: &UpArgs,
+    zones: ZoneArgs,
     fixture: FixtureArgs,
     stop: impl Future<Output = ()>,
 ) -> anyhow::Result<()> {
     let free_ports = fixture.free_ports.then(FreePorts::reserve).transpose()?;
     let (mut cluster, config, token) = prepare(args, free_ports.as_ref(), PODS_MAX, "gathered").await?;
     let (replicas, token) = (config.replicas, token.as_ref());
-    let all_pods: Vec<Spec> =
+    let mut all_pods: Vec<Spec> =
         cluster.pods.iter().chain(&cluster.later).cloned().map(Spec::with_faults).collect();
+    zones.assign(&mut all_pods);
     let shop = cluster.front.as_ref().map_or_else(|| cluster.http_ports.clone(), |front| vec![front.port]);
     let trial = Trial::new(all_pods.len(), targets(&shop, token));
     let mut running = Running::new(trial.pods.clone());

@@ -57,6 +57,11 @@ const READY_PODS: &str =
     "        # nginx-start.sh writes this file, by which nginx follows all pods that are ready.
         include /tmp/ready-pods[.]conf;
 ";
+/// Adds a last resort to the fixed list of pods. Docker Compose shares this configuration, and has no such service.
+const ANY_POD: &str =
+    "        # nginx-start.sh writes this file too. It names the service of all ready pods, since the first three may share a zone.
+        include /tmp/any-pod[.]conf;
+";
 /// nginx ends a request with 502 if the list of pods changes between two attempts. This line retries with a fixed list.
 const AGAIN: &str = "error_page 502 = @first_pods; ";
 const FIRST_PODS: &str = "        # nginx gives a request up if the list of pods changes between two attempts. This list never changes.
@@ -191,7 +196,7 @@ impl Front {
         let user = self.worker_user.as_ref().map(|user| format!("user {user};\n"));
         let if_looks_up = |text: &str| if self.looks_up { text.to_owned() } else { String::new() };
         let first_pods = format!(
-            "    upstream first_pods {{\n{}{}    }}\n",
+            "    upstream first_pods {{\n{}{}{ANY_POD}    }}\n",
             if self.ordered { "        least_conn;\n" } else { "" },
             self.servers(&|_| Some("max_fails=0".to_owned()))
         );

@@ -180,3 +180,23 @@ fn the_most_replicas_move_to_a_new_pod_and_back() {
     assert_eq!(up.process.lines_with(" ended ("), 0, "{:?}", up.process.lines());
     up.stop();
 }
+
+#[test]
+fn two_zones_are_too_few_and_every_tool_names_the_larger_one() {
+    let (dir, port) = (scratch(), ports_of_up());
+    let up = start(dir.path(), "cluster.shards = 2", port - 100, &["--zones=2"]);
+    let ask = |command| run(kassa().args([command, "--data"]).arg(&up.data));
+    let warning = "the loss of zone 0 would stop sales\n";
+    eventually("the status warns, and still exits with 0", || {
+        let status = ask("status");
+        let layout = "zone 0 has pods 0, 2; zone 1 has pod 1";
+        status.code == Some(0) && status.printed.contains(warning) && status.printed.contains(layout)
+    });
+    eventually("the metrics name the zone", || {
+        let samples = "kassa_zone_critical{zone=\"0\"} 1\nkassa_zone_critical{zone=\"1\"} 0\n";
+        done(port + 101, "GET /metrics").contains(samples)
+    });
+    let doctor = ask("doctor");
+    assert!(doctor.code == Some(1) && doctor.printed.contains(warning), "{}", doctor.printed);
+    up.stop();
+}

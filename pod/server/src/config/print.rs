@@ -11,8 +11,8 @@ pub fn print() -> String {
                   # environment (KASSA_CLUSTER_SHARDS) or by a flag (--set cluster.shards=24).\n";
     by_section(header, |key, path, name| {
         let help = key.get_help().filter(|_| !key.is_hide_set())?;
-        // Parse the invalid value "?" on purpose, because the parser's error describes the valid values.
-        let allowed = wrong(&Setting::new("", path, "?")).unwrap_or_default().replace("is not ", "");
+        // Parse the invalid value "? ?" on purpose, because the parser's error describes the valid values.
+        let allowed = wrong(&Setting::new("", path, "? ?")).unwrap_or_default().replace("is not ", "");
         let line = default(key).map_or_else(|| unset(key, name), |text| assignment(name, &text));
         Some(format!("# {help}\n# {allowed}\n{line}"))
     })

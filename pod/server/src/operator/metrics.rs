@@ -9,14 +9,16 @@ use kassa_api::Shop;
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::status::ShardStatus;
+use kassa_contract::zone::{Zone, ZoneStatus};
 use kassa_node::counts::{Checkouts, Histogram};
+use kassa_protocols::collect::CollectTree;
 use kassa_runtime::Handle;
 use kassa_runtime::metrics::PodMetrics;
 use kassa_runtime::version;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
 use prometheus_client::registry::Registry;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -56,6 +58,7 @@ impl Collector for Sources {
             page.value("kassa_cluster_level", "The cluster's level, which `kassa upgrade` raises", level);
             checkouts(page, &figures, *self.handle.board().answers.lock());
             shards(page, &figures);
+            zones(page, &figures.status.zones);
             self.work(page, &figures, published.elapsed());
         }
         self.disk(page);
@@ -290,6 +293,17 @@ fn shards(page: &mut Page<'_>, figures: &PodMetrics) {
             "kassa_certificate_files_rejected",
             "1 if new certificate files cannot be used. The log gives the reason",
             u32::from(certificate.problem.is_some()),
+        );
+    }
+}
+
+fn zones(page: &mut Page<'_>, status: &ZoneStatus) {
+    let zones: BTreeSet<&Zone> = status.pods.values().collect_tree();
+    if !zones.is_empty() {
+        page.values(
+            "kassa_zone_critical",
+            "1 if the loss of this zone would stop sales",
+            zones.into_iter().map(|zone| (label("zone", zone), u32::from(status.critical.contains(zone)))),
         );
     }
 }

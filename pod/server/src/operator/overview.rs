@@ -4,6 +4,7 @@ use super::builds::{self, Builds};
 use super::findings::{self, Finding};
 use super::report::{Disk, HISTORY_S, Report, Sales, last_backup, planner, silent};
 use kassa_contract::status::{Move, Status};
+use kassa_contract::zone::{Zone, ZoneStatus};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -13,6 +14,10 @@ pub struct Overview {
     builds: Builds,
     backup: Option<String>,
     pods: Vec<Pod>,
+    /// The zone of each pod that has one, including pods that are down.
+    zones: BTreeMap<u8, Zone>,
+    /// The zones whose loss would stop sales.
+    critical_zones: Vec<Zone>,
     /// The number of pods that should hold data.
     wanted: u8,
     left_to_move: u16,
@@ -42,6 +47,8 @@ impl Overview {
     pub fn new(reports: &[Report]) -> Self {
         let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
         let plan = planner(&statuses).map(|status| status.plan.clone()).unwrap_or_default();
+        let ZoneStatus { pods: zones, critical: critical_zones, .. } =
+            planner(&statuses).map(|status| status.zones.clone()).unwrap_or_default();
         let answering = reports.iter().map(|report @ Report { status, .. }| {
             let is_alone = !status.peers.is_empty() && status.peers.iter().all(|peer| !peer.up);
             let state = if is_alone { "cut off" } else { status.state(&plan) };
@@ -60,6 +67,8 @@ impl Overview {
             builds: Builds::of(&statuses),
             backup: last_backup(reports),
             pods,
+            zones,
+            critical_zones,
             wanted: plan.pods,
             left_to_move,
             moves: plan.moves,

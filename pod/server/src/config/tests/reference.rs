@@ -12,9 +12,9 @@ fn row(key: &Arg) -> String {
         None if key.is_required_set() => "required".to_owned(),
         None => "none".to_owned(),
     };
-    // Provoke a parse error, because its message says which values the key allows. "?" is invalid for most keys. Keys that take a
-    // file path accept "?", but refuse the empty text.
-    let error = ["?", ""].into_iter().find_map(|value| wrong(&Setting::new("", name, value))).unwrap();
+    // Provoke a parse error, because its message says which values the key allows. "? ?" is invalid for most keys. Keys that take a
+    // file path accept "? ?", but refuse the empty text.
+    let error = ["? ?", ""].into_iter().find_map(|value| wrong(&Setting::new("", name, value))).unwrap();
     let (allowed, help) = (error.trim_start_matches("is not "), key.get_help().unwrap());
     format!("| `{name}` | {default} | {allowed} | {help} |\n")
 }

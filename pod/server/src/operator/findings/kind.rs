@@ -79,4 +79,10 @@ kinds! {
         "Check the processor, disk and network of its machine.";
     NotReady: "Its shards have one copy fewer that is up to date.",
         "Wait, unless the message says otherwise. Do not stop another pod meanwhile.";
+    ZoneCritical: "A shard or the cluster group has no majority without that zone, and these pods allow no better placement.",
+        "Run pods of each module in at least three zones. With five replicas, a zone may hold at most two of them.";
+    ZoneMissing: "A pod without a zone counts as a zone of its own, so replicas that fail together may seem to be apart.",
+        "Set `cluster.zone` on every pod. During a rolling update, wait for its end.";
+    ZonesPending: "The replicas are not spread over the zones yet. They move by themselves, while the shop sells.",
+        "Wait, and start any pod that is down. `kassa status` shows what is left to move.";
 }

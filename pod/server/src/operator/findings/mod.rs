@@ -2,6 +2,7 @@
 
 mod cluster;
 mod kind;
+pub mod zones;
 
 pub use cluster::of_statuses;
 pub use kind::{Finding, Kind};
@@ -39,7 +40,7 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
     let mut found = of_statuses(&statuses, now_s);
     let silent = silent(&statuses);
-    if silent.len() >= reports.len() {
+    if silent.len() >= reports.len() && !zones::can_spare(&statuses, &silent) {
         found.push(Kind::Minority.found(format!(
             "{} of {} pods do not answer",
             silent.len(),
@@ -64,6 +65,7 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     }
     found.extend(of_cluster_clock(reports));
     found.extend(of_settings(reports));
+    found.extend(zones::findings(&statuses));
     found.sort();
     found
 }
@@ -228,6 +230,21 @@ mod tests {
 
     fn slow_link(pods: &mut [Report]) {
         (pods[0].links[1].round_trip_ms, pods[1].links[0].round_trip_ms) = (Some(300), Some(200));
+    }
+
+    #[test]
+    fn half_of_the_pods_may_be_down_if_the_cluster_can_spare_their_zone() {
+        let worst = |zones: [&str; 4], critical: &[&str]| {
+            let mut pods = healthy();
+            let status = &mut pods[0].status;
+            status.plan.pods = 4;
+            status.zones.pods.extend((0..).zip(zones.map(|zone| zone.parse().unwrap())));
+            status.zones.critical.extend(critical.iter().map(|zone| zone.parse().unwrap()));
+            of_reports(&pods[..2])[0].kind
+        };
+        assert_eq!(worst(["a", "b", "c", "c"], &[]), Kind::PodSilent);
+        assert_eq!(worst(["a", "b", "c", "c"], &["c"]), Kind::Minority);
+        assert_eq!(worst(["a", "b", "c", "a"], &[]), Kind::Minority);
     }
 
     #[test]

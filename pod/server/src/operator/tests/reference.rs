@@ -22,6 +22,7 @@ fn all_metrics() -> String {
     metrics.node.counts.sold_by_currency.entry(Currency(*b"EUR")).or_default();
     metrics.node.lag.insert(Module::Stock, 0);
     metrics.status.level = Level::LEDGER;
+    metrics.status.zones.pods.insert(0, "north".parse().unwrap());
     metrics.status.certificate = Some(Certificate::default());
     metrics.status.shards.push(ShardStatus {
         module: "stock".to_owned(),

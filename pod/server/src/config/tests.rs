@@ -94,7 +94,7 @@ fn what_is_wrong_is_told_with_its_line() {
     refused(
         "pod = 1\ncolour = 1\n",
         &expect![
-            "kassa.toml, line 2: `colour` is no key; the nearest is `checkout.commit`, and `kassa serve --print-config` shows all of them"
+            "kassa.toml, line 2: `colour` is no key; the nearest is `office.customer_url`, and `kassa serve --print-config` shows all of them"
         ],
     );
     refused(

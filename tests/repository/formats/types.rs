@@ -235,6 +235,8 @@ pub const UNLISTED: &[&str] = &[
     "kassa_server::operator::routes::Modules",
     // The bodies of `/v1` are JSON from clients, which the OpenAPI document and tests/processes/contract describe.
     "kassa_api::v1::bodies::NoFields",
+    "kassa_api::v1::bodies::corrections::Tracking",
+    "kassa_api::v1::bodies::corrections::Void",
     "kassa_api::v1::bodies::customers::CustomerRow",
     "kassa_api::v1::bodies::customers::CustomerRows",
     "kassa_api::v1::bodies::items::ItemRows",

@@ -158,12 +158,13 @@ fn describe(repairs: &Repairs) -> Vec<String> {
         units(withdrawn),
     );
     list(
-        "The committed units of these items differed from their open orders, so a payment, a shipment or a cancellation is lost. \
-         A surplus is written off. Check these items' orders before you ship, and count the items:",
+        "The committed units of these items differed from their open orders, so a payment, a shipment, a void or a cancellation \
+         is lost. A surplus is written off. Check these items' orders before you ship, and count the items:",
         changes("committed", committed),
     );
     list(
-        "These orders have lost a shipment or a cancellation, and show its units as open. Record it again, and do not ship twice:",
+        "These orders have lost a shipment, its void or a cancellation. Compare them with your parcels, record again what is \
+         missing, and do not ship twice:",
         outdated.iter().map(describe_order).collect(),
     );
     list(

@@ -5,8 +5,11 @@ use kassa_contract::orders::{Order, OrderState};
 /// Rewinds an order to an earlier version. The deadline that a hold had at that version is not recovered.
 pub fn rewind(order: &mut Order, version: u64) {
     while order.version > version.max(1) {
-        let was_shipment = order.shipments.pop_if(|shipment| shipment.version == order.version).is_some();
-        if !was_shipment && order.refunds.pop().is_none() {
+        // A refund does not record its version, so the other changes have to be ruled out first.
+        let was_paid_before = order.undo_correction()
+            || order.shipments.pop_if(|shipment| shipment.version == order.version).is_some()
+            || order.refunds.pop().is_some();
+        if !was_paid_before {
             *order = Order {
                 state: OrderState::Held,
                 reference: None,

@@ -1,10 +1,16 @@
 //! The sums of one day. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
 
+mod voids;
+
+pub use voids::{VoidedRefunds, Voids};
+
+use super::sales::voids_by_day;
 use super::{Cluster, Result, heads, read, seek, shards_of};
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderState, Payment};
+use kassa_contract::sales::MoneySum;
 use kassa_protocols::ids::Module;
 use kassa_shop::ledger::{CartEvent, Change, Entry, OrderEvent};
 use std::collections::BTreeMap;
@@ -148,32 +154,49 @@ impl Report {
     }
 }
 
-/// Closes a cut, and sums its entries within `times`. `progress` gets the shards done and their total.
+/// [`report_with_voids`] without the voids.
 ///
 /// # Errors
 /// If a shard does not answer, or its ledger is damaged.
 pub async fn report(
     cluster: &impl Cluster,
     times: Range<LedgerTime>,
-    mut progress: impl FnMut(u64, u64),
+    progress: impl FnMut(u64, u64),
 ) -> Result<Report> {
-    let cut = cluster.cut().await?;
+    Ok(report_with_voids(cluster, times, progress).await?.0)
+}
+
+/// Closes a cut, and sums its entries within `times`. `progress` gets the shards done and their total.
+///
+/// # Errors
+/// If a shard does not answer, or its ledger is damaged.
+pub async fn report_with_voids(
+    cluster: &impl Cluster,
+    times: Range<LedgerTime>,
+    mut progress: impl FnMut(u64, u64),
+) -> Result<(Report, Voids)> {
+    let (cut, mut voids) = (cluster.cut().await?, Voids::default());
     let mut report =
         Report { as_of: cut.time, began: cut.began(), trimmed: cut.trimmed(), ..Report::default() };
+    // A trim deletes whole pages, and so leaves some older entries, which exports and restores do not have.
+    let start = times.start.max(cut.trimmed());
     for shard in shards_of(cluster, Module::Payment) {
-        let (head, (from, now)) = (cut.shards[&shard].head, seek(cluster, shard, times.start).await?);
+        let (head, (from, now)) = (cut.shards[&shard].head, seek(cluster, shard, start).await?);
         // Old entries may have been trimmed since the cut was taken, so report the shard's current trim time if that is
         // later.
         report.trimmed = report.trimmed.max(now.trimmed);
         let add = |_, entry: Entry| {
             let counts = entry.time < times.end && entry.time <= cut.time;
-            entry.posting().filter(|_| counts).into_iter().for_each(|posting| report.add(&posting.change));
+            if counts && let Some(posting) = entry.posting() {
+                report.add(&posting.change);
+                voids.add(&posting.change);
+            }
             counts
         };
         read(cluster, shard, from..head.end, add).await?;
         progress(u64::from(shard.no.0) + 1, cluster.shards().into());
     }
-    Ok(report)
+    Ok((report, voids))
 }
 
 /// The sales so far of the day, in UTC, that `now` is in. Each shard keeps this sum, so no entry is read.
@@ -187,4 +210,15 @@ pub async fn today(cluster: &impl Cluster, now: LedgerTime) -> Result<Sales> {
     let mut sum = Sales::default();
     found.iter().filter(|(head, _)| head.time.day() == now.day()).for_each(|(head, _)| sum.add(head.today));
     Ok(sum)
+}
+
+/// The refunds without a currency that were voided on the day of [`today`]. Needs cluster level 4.
+///
+/// # Errors
+/// If a shard does not answer.
+pub async fn voided_today(cluster: &impl Cluster, now: LedgerTime) -> Result<MoneySum> {
+    const DAY_MS: u64 = 86_400_000;
+    let midnights = [now.day(), now.day() + 1].map(|day| LedgerTime(day * DAY_MS));
+    let voids = voids_by_day(cluster, &midnights).await?;
+    Ok(voids.days[0].get(&None).map(|sums| sums.refunds).unwrap_or_default())
 }

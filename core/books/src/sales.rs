@@ -22,11 +22,27 @@ pub struct DailySales {
 /// # Errors
 /// If any shard does not answer.
 pub async fn by_day(cluster: &impl Cluster, midnights: &[LedgerTime]) -> Result<DailySales> {
+    of_all_shards(cluster, LedgerOp::Sales, midnights).await
+}
+
+/// Like [`by_day`], but `refunds`, `refunded_tax` and `wallet_refunds` are those that were voided on each day. Needs cluster
+/// level 4.
+///
+/// # Errors
+/// If any shard does not answer.
+pub async fn voids_by_day(cluster: &impl Cluster, midnights: &[LedgerTime]) -> Result<DailySales> {
+    of_all_shards(cluster, LedgerOp::Voids, midnights).await
+}
+
+/// Makes the query for the days between some midnights.
+type Query = fn(Vec<LedgerTime>) -> LedgerOp;
+
+async fn of_all_shards(cluster: &impl Cluster, query: Query, midnights: &[LedgerTime]) -> Result<DailySales> {
     let days = vec![SalesByCurrency::new(); midnights.len().saturating_sub(1)];
     let mut all = DailySales { days, truncated: false };
     let shards: Vec<Shard> = shards_of(cluster, Module::Payment).collect();
     for some in shards.chunks(SHARDS_AT_ONCE) {
-        let reads: Vec<_> = some.iter().map(|&shard| of_shard(cluster, shard, midnights)).collect();
+        let reads: Vec<_> = some.iter().map(|&shard| of_shard(cluster, shard, query, midnights)).collect();
         for part in try_join_all(reads).await? {
             all.truncated |= part.truncated;
             for (day, of_shard) in all.days.iter_mut().zip(part.days) {
@@ -37,10 +53,15 @@ pub async fn by_day(cluster: &impl Cluster, midnights: &[LedgerTime]) -> Result<
     Ok(all)
 }
 
-async fn of_shard(cluster: &impl Cluster, shard: Shard, midnights: &[LedgerTime]) -> Result<DailySales> {
+async fn of_shard(
+    cluster: &impl Cluster,
+    shard: Shard,
+    query: Query,
+    midnights: &[LedgerTime],
+) -> Result<DailySales> {
     let mut sales = DailySales::default();
     while sales.days.len() + 1 < midnights.len() {
-        let answer = cluster.ask(shard, LedgerOp::Sales(midnights[sales.days.len()..].to_vec())).await?;
+        let answer = cluster.ask(shard, query(midnights[sales.days.len()..].to_vec())).await?;
         let LedgerAnswer::Sales { days, truncated } = answer else { return Err(unexpected(shard)) };
         if days.is_empty() {
             return Err(unexpected(shard));

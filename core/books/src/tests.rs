@@ -4,6 +4,7 @@
 mod audited_periods;
 mod backups;
 mod commerce;
+mod corrections;
 mod export_periods;
 mod forged;
 mod orders;
@@ -292,7 +293,7 @@ fn a_cut_has_its_checkouts_complete_and_nothing_of_later_ones() {
     let item = |sku, units| {
         json!({
             "sku": sku, "price": "3", "available": units, "reserved": 0, "held": 0, "on_hand": units, "version": 2,
-            "committed": 0, "prices": {}, "has_price": true, "for_sale": true, "locations": {},
+            "committed": 0, "prices": {}, "has_price": true, "for_sale": true, "locations": {}, "name": null,
         })
     };
     assert_eq!(accounts(Module::Stock), json!([item("cup", 10), item("pen", 8)]));

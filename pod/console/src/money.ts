@@ -20,8 +20,12 @@ const NOT_FROM_WALLET: Record<string, string> = {
   "order.held": "due",
   "order.extended": "due",
   "order.shipped": "paid before",
+  "order.shipment_tracked": "paid before",
+  "order.shipment_voided": "paid before",
   "order.paid": "external",
   "order.refunded": "external",
+  "order.refund_settled": "external",
+  "order.refund_voided": "external",
   "order.released": "not paid",
   "order.expired": "not paid",
   "cart.paid": "prepaid",
@@ -78,12 +82,13 @@ async function showEvents() {
 }
 
 async function showToday() {
-  const { sales, sold, refunds, refunded, exact } = await get<Today>("ledger/today");
+  const { sales, sold, refunds, refunded, voided = "0", exact } = await get<Today>("ledger/today");
   const atLeast = exact ? "" : "at least ";
   say(byId("today-sold"), atLeast + grouped(sold));
   say(byId("today-sales"), `sold in ${count(sales)} ${sales === 1 ? "checkout" : "checkouts"}`);
   say(byId("today-refunded"), atLeast + grouped(refunded));
-  say(byId("today-refunds"), `refunded in ${count(refunds)} ${refunds === 1 ? "refund" : "refunds"}`);
+  const voids = voided === "0" ? "" : `, less ${grouped(voided)} voided`;
+  say(byId("today-refunds"), `refunded in ${count(refunds)} ${refunds === 1 ? "refund" : "refunds"}${voids}`);
 }
 
 /** Asks again, unless the last answers are still on their way. */

@@ -5,7 +5,7 @@ use clap::Args;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use kassa_books::report::{Report, Sums};
+use kassa_books::report::{Report, Sums, VoidedRefunds, Voids};
 use kassa_books::shapes::{ledger_time, time};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::ledger::LedgerTime;
@@ -20,6 +20,7 @@ Example:
   kassa report --day 2026-03-01 --zone Europe/Berlin
   kassa report s3://shop/kassa --day 2025-03-01    from a backup, which also has trimmed days
 
+A void counts on its own day: subtract it from the refunds or the shipments.
 A day that has not ended, or that began before the oldest entries of the ledger, is marked as incomplete.
 So is a day with a sum above 1.7e20.
 A backup is restored into TMPDIR, which needs room for one copy of the data.
@@ -42,7 +43,7 @@ pub struct ReportArgs {
 /// If the day or the zone is invalid, or the cluster or the backup cannot be read.
 pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     let (date, times) = day(&args.day, &args.zone, Timestamp::now())?;
-    let report = args.source.read()?.report(times.clone())?;
+    let (report, voids) = args.source.read()?.report_with_voids(times.clone())?;
     let Report {
         as_of,
         began,
@@ -70,8 +71,12 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     .flatten()
     .collect();
     print::line(&if args.json {
-        let currencies: Value =
-            currencies.iter().map(|(code, sums)| (code.to_string(), as_json(sums))).collect();
+        let currencies: Value = currencies
+            .iter()
+            .map(|(code, sums)| (code.to_string(), as_json(sums, voids.refunds_in(Some(*code)))))
+            .collect();
+        let (voided, voided_count) =
+            (voids.refunds_in(None), voids.refunds.values().map(|it| it.count).sum::<u64>());
         let report = json!({
             "day": date.to_string(), "zone": args.zone, "from": time(times.start), "until": time(times.end), "as_of": time(as_of),
             "complete": incomplete.is_empty(), "incomplete": incomplete,
@@ -81,11 +86,13 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
             "funds_added": funds_added.to_string(), "funds_taken": funds_taken.to_string(),
             "prepaid": prepaid.to_string(), "prepayments_returned": prepayments_returned.to_string(),
             "shipments": shipments, "units_shipped": units_shipped.to_string(), "currencies": currencies,
+            "voided_refunds": voided_count, "voided": voided.amount.to_string(), "voided_external": voided.external.to_string(),
+            "voided_shipments": voids.shipments, "units_unshipped": voids.units.to_string(),
         });
         report.to_string()
     } else {
         std::iter::once(format!("{date} in {}", args.zone))
-            .chain(rows(&report))
+            .chain(rows(&report, &voids))
             .chain(incomplete.iter().map(|why| format!("incomplete: {why}")))
             .collect::<Vec<_>>()
             .join("\n")
@@ -93,23 +100,32 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-fn as_json(Sums { sales, external, tax, refunded_tax, funds_added, funds_taken }: &Sums) -> Value {
+fn as_json(
+    Sums { sales, external, tax, refunded_tax, funds_added, funds_taken }: &Sums,
+    voided: VoidedRefunds,
+) -> Value {
     json!({
         "sales": sales.sales, "sold": sales.sold.to_string(), "tax": tax.to_string(),
         "refunds": sales.refunds, "refunded": sales.refunded.to_string(), "refunded_tax": refunded_tax.to_string(),
         "sold_external": external.sold.to_string(), "refunded_external": external.refunded.to_string(),
         "funds_added": funds_added.to_string(), "funds_taken": funds_taken.to_string(),
+        "voided_refunds": voided.count, "voided": voided.amount.to_string(), "voided_external": voided.external.to_string(),
+        "voided_tax": voided.tax.to_string(),
     })
 }
 
 /// The report as text. A shop with named currencies gets a block for each currency.
-fn rows(report: &Report) -> Vec<String> {
+fn rows(report: &Report, voids: &Voids) -> Vec<String> {
     let Report { sales, units, shipments, units_shipped, prepaid, prepayments_returned, .. } = report;
     let shipped = (*shipments > 0)
         .then(|| format!("  shipped               {units_shipped} units in {shipments} shipments"));
+    let unshipped = (voids.shipments > 0)
+        .then(|| format!("  shipments voided      {} units in {} shipments", voids.units, voids.shipments));
+    let shipped = shipped.into_iter().chain(unshipped);
     let mut unnamed = rows_of(&report.unnamed());
     unnamed.push(format!("  prepaid for carts     {prepaid}"));
     unnamed.push(format!("  prepayments returned  {prepayments_returned}"));
+    unnamed.extend(voids.refunds.get(&None).into_iter().flat_map(rows_of_voided));
     if report.currencies.is_empty() {
         unnamed[0] += &format!(", {units} units");
         return unnamed.into_iter().chain(shipped).collect();
@@ -121,6 +137,7 @@ fn rows(report: &Report) -> Vec<String> {
         rows.extend(rows_of(sums));
         rows.push(format!("  tax in sales          {}", sums.tax));
         rows.push(format!("  tax in refunds        {}", sums.refunded_tax));
+        rows.extend(voids.refunds.get(&Some(*currency)).into_iter().flat_map(rows_of_voided));
     }
     rows.push("without a currency".to_owned());
     rows.extend(unnamed);
@@ -135,6 +152,14 @@ fn rows_of(Sums { sales, external, funds_added, funds_taken, .. }: &Sums) -> Vec
         format!("    external            {} in {}", external.refunded, external.refunds),
         format!("  wallets topped up     {funds_added}"),
         format!("  wallets adjusted down {funds_taken}"),
+    ]
+}
+
+fn rows_of_voided(VoidedRefunds { count, amount, external, tax, .. }: &VoidedRefunds) -> [String; 3] {
+    [
+        format!("  refunds voided        {amount} in {count} refunds"),
+        format!("    external            {external}"),
+        format!("    tax                 {tax}"),
     ]
 }
 

@@ -8,6 +8,7 @@ mod forks;
 mod history;
 mod keep;
 mod s3;
+mod staff;
 mod stops;
 
 use kassa_testkit::released::contains;

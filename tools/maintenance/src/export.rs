@@ -33,7 +33,7 @@ pub enum Table {
     Prices,
     /// The customers' balances in named currencies
     Balances,
-    /// A row for each line of each shipment
+    /// A row for each line of each shipment, and of each void of a shipment
     Shipments,
 }
 

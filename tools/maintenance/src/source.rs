@@ -3,7 +3,7 @@
 use crate::backup::temporary::TemporaryCopy;
 use crate::target::Location;
 use kassa_books::cut::Cut;
-use kassa_books::report::{Report, report};
+use kassa_books::report::{Report, Voids, report_with_voids};
 use kassa_books::spill::Scratch;
 use kassa_books::{Cluster, Result};
 use kassa_client::books::{Remote, failure, temporary_scratch};
@@ -29,13 +29,22 @@ impl Source<'_> {
     /// # Errors
     /// If the source cannot be read.
     pub fn report(self, times: Range<LedgerTime>) -> anyhow::Result<Report> {
+        Ok(self.report_with_voids(times)?.0)
+    }
+
+    /// Like [`Self::report`], and also sums the voids.
+    ///
+    /// # Errors
+    /// If the source cannot be read.
+    pub fn report_with_voids(self, times: Range<LedgerTime>) -> anyhow::Result<(Report, Voids)> {
         kassa_client::runtime()?.block_on(async {
             let books = self.open(times.start).await?;
-            let report = report(&books, times.clone(), progress::show("summing")).await.map_err(failure)?;
+            let (report, voids) =
+                report_with_voids(&books, times.clone(), progress::show("summing")).await.map_err(failure)?;
             if report.trimmed > times.start {
                 say(books.where_trimmed_entries_are());
             }
-            Ok(report)
+            Ok((report, voids))
         })
     }
 

@@ -155,7 +155,7 @@ impl Rebuilt {
         } else if record.committed != self.committed {
             Some(format!("the committed units are {} and {}", record.committed, self.committed))
         } else if !has_listing {
-            Some("the prices, the locations or `for_sale` are not the same".to_owned())
+            Some("the name, the prices, the locations or `for_sale` are not the same".to_owned())
         } else {
             record.balances.keys().chain(self.balances.keys()).find_map(|&currency| {
                 let has = record.balances.get(&currency).copied().unwrap_or_default();

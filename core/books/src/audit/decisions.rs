@@ -1,7 +1,7 @@
 //! Checks a new order's amounts, and that each later decision, such as a refund, fits the order's state at that time.
 
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Line, Order, OrderState, Progress};
+use kassa_contract::orders::{Line, Order, OrderState, Progress, Refund, Shipment};
 use kassa_shop::ledger::{Decision, OrderEvent};
 
 /// Checks the amounts of an order that has just been placed.
@@ -18,14 +18,24 @@ pub fn check_purchase(order: &Order) -> Result<(), String> {
 
 /// Checks that `decision` can be the order's next one.
 pub fn check_decision(order: &Order, decision: &Decision) -> Result<(), String> {
-    use OrderEvent::{Captured, Expired, Extended, Refunded, Released, Replaced, Shipped};
+    use OrderEvent::*;
     let Decision { version, captured_at, ref event, .. } = *decision;
+    let (needed, recorded_version) = match event {
+        Captured { .. } | Released | Expired | Extended(_) | Replaced { .. } => {
+            (OrderState::Held, Some(version))
+        }
+        Refunded(_) => (OrderState::Paid, Some(version)),
+        Shipped(shipment) => (OrderState::Paid, Some(shipment.version)),
+        RefundVoided(Refund { voided, .. }) | ShipmentVoided(Shipment { voided, .. }) => {
+            (OrderState::Paid, voided.as_ref().map(|it| it.version))
+        }
+        ShipmentTracked(shipment) => (OrderState::Paid, shipment.tracking.as_ref().map(|it| it.version)),
+    };
     if *decision != (Decision { captured_at, ..Decision::about(order, event.clone()) })
-        || matches!(event, Shipped(shipment) if shipment.version != version)
+        || recorded_version != Some(version)
     {
         return Err(format!("its entry of version {version} does not continue the order"));
     }
-    let needed = if matches!(event, Refunded(_) | Shipped(_)) { OrderState::Paid } else { OrderState::Held };
     if order.state != needed {
         let [needed, state] = [needed, order.state].map(<&str>::from);
         return Err(format!("version {version} needs it {needed}, and it is {state}"));
@@ -36,12 +46,51 @@ pub fn check_decision(order: &Order, decision: &Decision) -> Result<(), String> 
         Refunded(new) if new.lines.iter().any(|(line, _)| lacks(*line)) => "a refund names an unknown line",
         Refunded(new) if new.wallet_part > new.amount => "the wallet gets more than a refund's amount",
         Refunded(new) if new.unshipped && !order.ship => "units are cancelled that left with the sale",
+        Refunded(new) if new.settled && decision.credit() > Money::ZERO => "a settled refund pays the wallet",
+        Refunded(new) if new.voided.is_some() => "a new refund is already voided",
+        Shipped(new) if new.voided.is_some() || new.tracking.is_some() => {
+            "a new shipment is already corrected"
+        }
         Shipped(new) if order.shipments.iter().any(|it| it.id == new.id) => "a shipment is made twice",
         Shipped(new) if new.lines.iter().any(|(line, _)| lacks(*line)) => "a shipment names an unknown line",
         Extended(until) if Some(*until) <= order.expires_at => "an extension does not make the hold longer",
+        RefundVoided(refund) => return check_refund_void(order, refund),
+        ShipmentVoided(shipment) => {
+            return check_original(order, &Shipment { voided: None, ..shipment.clone() });
+        }
+        ShipmentTracked(shipment) if shipment.reference.is_some() => {
+            "a shipment gets a second tracking number"
+        }
+        ShipmentTracked(shipment) => {
+            return check_original(order, &Shipment { tracking: None, ..shipment.clone() });
+        }
         Refunded(_) | Shipped(_) | Extended(_) | Captured { .. } | Released | Expired | Replaced { .. } => {
             return Ok(());
         }
+    };
+    Err(problem.to_owned())
+}
+
+/// Checks that a void takes back exactly one of the order's standing refunds.
+fn check_refund_void(order: &Order, voided: &Refund) -> Result<(), String> {
+    let problem = match order.refunds.iter().find(|it| it.id == voided.id) {
+        None => "an unknown refund is voided",
+        Some(refund) if refund.voided.is_some() => "a refund is voided twice",
+        Some(refund) if *refund != (Refund { voided: None, ..voided.clone() }) => {
+            "a void differs from its refund"
+        }
+        Some(_) => return Ok(()),
+    };
+    Err(problem.to_owned())
+}
+
+/// Checks that `original`, the shipment that a correction claims to change, is one of the order's standing shipments.
+fn check_original(order: &Order, original: &Shipment) -> Result<(), String> {
+    let problem = match order.shipments.iter().find(|it| it.id == original.id) {
+        None => "an unknown shipment is corrected",
+        Some(shipment) if shipment.voided.is_some() => "a voided shipment is corrected",
+        Some(shipment) if shipment != original => "a correction differs from its shipment",
+        Some(_) => return Ok(()),
     };
     Err(problem.to_owned())
 }
@@ -54,8 +103,8 @@ pub fn check_bounds(order: &Order) -> Result<(), String> {
     let is_overdrawn = |(line, it): (&Line, &Progress)| {
         if ships(line) { it.shipped.saturating_add(it.cancelled) > line.quantity } else { it.shipped > 0 }
     };
-    let tax: Money = order.refunds.iter().map(|refund| refund.tax).sum();
-    let external: Money = order.refunds.iter().map(|refund| order.refunded_externally(refund)).sum();
+    let tax: Money = order.standing_refunds().map(|refund| refund.tax).sum();
+    let external: Money = order.standing_refunds().map(|refund| order.refunded_externally(refund)).sum();
     if order.refunded() > order.total || lines().any(|(line, it)| it.refunded > line.quantity) {
         Err(format!("its refunds of {} exceed its total of {}, or its units", order.refunded(), order.total))
     } else if tax > order.tax() {

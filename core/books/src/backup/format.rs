@@ -5,10 +5,14 @@
 //!
 //! Format 2 adds compressed files, nested indexes ([`Node`]), and dropped entries ([`History::dropped_below`]). A file's name
 //! tells its format, so one backup can have files of both.
+//!
+//! Format 3 has the files of format 2, with records and entries of cluster level 4. The number makes an older release refuse
+//! the backup, which it would otherwise call damaged.
 
-use super::{Error, MANIFEST, Result};
+use super::{Error, MANIFEST, Result, levels};
 use bytes::Bytes;
 use kassa_contract::ledger::{LedgerTime, Origin, Position};
+use kassa_contract::level::Level;
 use kassa_protocols::ids::{Module, Shard};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
@@ -16,7 +20,7 @@ use serde_json::value::RawValue;
 use std::ops::RangeInclusive;
 
 /// The newest format.
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
 
 /// The top level of the manifest file, which wraps the manifest with a format number and a checksum.
 #[derive(Serialize, Deserialize)]
@@ -228,6 +232,9 @@ impl Manifest {
     /// The oldest format that has everything that this backup uses.
     #[must_use]
     pub fn format(&self) -> u32 {
+        if levels::highest(&self.origin) >= Level::CORRECTIONS {
+            return 3;
+        }
         let needs_2 = |it: &History| {
             !it.dropped_below.is_empty() || it.indexes().chain(&it.tail).any(File::is_compressed)
         };

@@ -6,8 +6,6 @@
 
 use kassa_contract::ledger::{LedgerTime, Origin};
 use kassa_contract::level::Level;
-use kassa_contract::orders::Line;
-use kassa_shop::ledger::{Body, Change, Entry, MoveKind, OrderEvent};
 
 /// The key in `Origin::settings` for the cluster's level. In a manifest, it holds the level at the backup's beginning.
 const LEVEL: &str = "level";
@@ -24,12 +22,19 @@ pub fn with_level(mut origin: Origin, level: Level) -> Origin {
 
 #[must_use]
 pub fn level_at(origin: &Origin, time: LedgerTime) -> Level {
-    let change = |(key, level): (&String, &String)| {
+    changes(origin).filter(|(from, _)| *from <= time).max().map_or(Level::LEDGER, |(_, level)| level)
+}
+
+/// The highest level that the cluster has had. The level can fall when old copies of the disks are put back.
+pub(super) fn highest(origin: &Origin) -> Level {
+    changes(origin).map(|(_, level)| level).max().unwrap_or(Level::LEDGER)
+}
+
+fn changes(origin: &Origin) -> impl Iterator<Item = (LedgerTime, Level)> {
+    origin.settings.iter().filter_map(|(key, level)| {
         let from = if key == LEVEL { 0 } else { key.strip_prefix(LEVEL_FROM)?.parse().ok()? };
         Some((LedgerTime(from), Level(level.parse().ok()?)))
-    };
-    let last = origin.settings.iter().filter_map(change).filter(|(from, _)| *from <= time).max();
-    last.map_or(Level::LEDGER, |(_, level)| level)
+    })
 }
 
 /// Records that the cluster is now at `level`, if that is a change. `until` is the time that the previous backup run
@@ -40,37 +45,6 @@ pub fn level_at(origin: &Origin, time: LedgerTime) -> Level {
 pub(super) fn record(origin: &mut Origin, until: LedgerTime, level: Level) {
     if level != level_at(origin, LedgerTime(u64::MAX)) {
         origin.settings.insert(format!("{LEVEL_FROM}{}", until.0 + 1), level.to_string());
-    }
-}
-
-/// The lowest level at which a cluster writes this entry. A restore cannot rely on the manifest alone, since `kassa backup` of
-/// 0.2.0 records no levels, and since the pod that a backup asks may not have heard of a new level yet.
-pub(super) fn of_entry(entry: &Entry) -> Level {
-    match &entry.body {
-        Body::Fork(_) => Level::FORKS,
-        Body::Posting(posting) if posting.is_extended() || is_extended(&posting.change) => Level::COMMERCE,
-        Body::Posting(_) | Body::Batch(_) | Body::Cart(..) | Body::VoidedSale(..) => Level::LEDGER,
-    }
-}
-
-fn is_extended(change: &Change) -> bool {
-    use MoveKind::{Capture, Hold, Release, Restock, Sell};
-    match change {
-        Change::Listed(_) | Change::Transferred(_) => true,
-        Change::Adjusted(adjustment) => adjustment.is_extended(),
-        Change::Placed(order) => order.is_extended() || order.lines.iter().any(Line::is_extended),
-        Change::Decided(decision) => match &decision.event {
-            OrderEvent::Extended(_) | OrderEvent::Replaced { .. } | OrderEvent::Shipped(_) => true,
-            OrderEvent::Refunded(refund) => decision.is_extended() || refund.is_extended(),
-            OrderEvent::Captured { .. } | OrderEvent::Released | OrderEvent::Expired => {
-                decision.is_extended()
-            }
-        },
-        Change::Moved { cause, .. } => !matches!(cause.kind, Sell | Hold | Capture | Release | Restock(_)),
-        Change::Opened { .. } | Change::Repriced | Change::Cart(..) | Change::Sold(_) => false,
-        Change::UnitsAdded(_) | Change::UnitsTaken(_) | Change::FundsAdded(_) | Change::FundsTaken(_) => {
-            false
-        }
     }
 }
 

@@ -19,7 +19,7 @@ pub struct EntryRow {
     pub entry: shapes::Entry,
     /// The tax in the order's total or in the refund, in the order's currency.
     pub tax: Option<String>,
-    /// For a sale or a refund: the provider's reference of the order's payment.
+    /// For a sale, a refund or its void: the provider's reference of the order's payment.
     pub reference: Option<String>,
 }
 
@@ -57,11 +57,12 @@ pub async fn each_entry_row(
     Ok(())
 }
 
-/// The posting's order, if the posting is a refund and the order was paid through a provider.
+/// The posting's order, if the posting is a refund or its void, and the order was paid through a provider.
 fn refunded_card_order(posting: &Posting) -> Option<OrderName> {
     let Change::Decided(decision) = &posting.change else { return None };
-    (matches!(decision.event, OrderEvent::Refunded(_)) && decision.payment == Some(Payment::External))
-        .then(|| OrderName { customer: UserId(posting.account.clone()), id: decision.order.clone() })
+    (matches!(decision.event, OrderEvent::Refunded(_) | OrderEvent::RefundVoided(_))
+        && decision.payment == Some(Payment::External))
+    .then(|| OrderName { customer: UserId(posting.account.clone()), id: decision.order.clone() })
 }
 
 fn row(entry: &Entry, references: &BTreeMap<Ref, String>) -> Option<EntryRow> {
@@ -75,17 +76,18 @@ fn tax_and_reference(
     posting: &Posting,
     references: &BTreeMap<Ref, String>,
 ) -> Option<(Money, Option<String>)> {
-    use OrderEvent::{Captured, Expired, Extended, Refunded, Released, Replaced, Shipped};
+    use OrderEvent::*;
     if let Change::Placed(order) = &posting.change {
         return Some((order.tax(), order.reference.clone()));
     }
     let Change::Decided(decision) = &posting.change else { return None };
     Some(match &decision.event {
         Captured { reference, .. } => (decision.tax, reference.clone()),
-        Refunded(refund) => (
+        Refunded(refund) | RefundVoided(refund) => (
             refund.tax,
             refunded_card_order(posting).and_then(|name| references.get(&Ref::of(&name)).cloned()),
         ),
-        Released | Expired | Extended(_) | Replaced { .. } | Shipped(_) => (decision.tax, None),
+        Released | Expired | Extended(_) | Replaced { .. } => (decision.tax, None),
+        Shipped(_) | ShipmentVoided(_) | ShipmentTracked(_) => (decision.tax, None),
     })
 }

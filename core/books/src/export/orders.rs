@@ -7,7 +7,7 @@ use crate::cut::Settled;
 use crate::period::Period;
 use crate::{Cluster, Result, head, read, scan_orders, shapes};
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Position};
-use kassa_contract::orders::Shipment;
+use kassa_contract::orders::{Order, Shipment};
 use kassa_protocols::ids::Shard;
 use kassa_shop::ledger::{Entry, OrderEvent};
 use std::ops::Range;
@@ -67,8 +67,10 @@ pub async fn each_order(
     facts.each_order(&mut |order| each(order.into()))
 }
 
-/// Calls `each` with one payment shard's orders that have shipments in the period, oldest first. Each order lists only
-/// those shipments.
+/// Calls `each` with one payment shard's orders that have shipments or their voids in the period, oldest first.
+///
+/// Each order's `shipments` are those made in the period, as they were made, so that no correction changes a closed period.
+/// Its `voided_shipments` are those voided in the period. A shipment can be in both lists.
 ///
 /// Other fields that change over time, such as the refunds, may show an earlier or later state than the cut.
 ///
@@ -82,12 +84,11 @@ pub async fn each_shipped_order(
     mut each: impl FnMut(shapes::Order) -> bool,
 ) -> Result<()> {
     let (mut facts, mut lookups) = (Facts::new(cluster.scratch()), Lookups::new(&cluster.scratch()));
-    let times = period.times();
-    let is_wanted = |shipment: &Shipment| times.contains(&shipment.time) && shipment.time <= settled.cut.time;
+    let times = period.times().start..period.times().end.min(LedgerTime(settled.cut.time.0 + 1));
     let scans = times.start < settled.horizon;
     if scans {
         scan_orders(cluster, shard, |order| {
-            if order.created_at < settled.horizon && order.shipments.iter().any(is_wanted) {
+            if order.created_at < settled.horizon && !shipments_within(&times, &order).is_empty() {
                 facts.add_record(order);
             }
         })
@@ -98,7 +99,10 @@ pub async fn each_shipped_order(
     let looks_up = !scans && times.start > settled.cut.began();
     let within = positions(cluster, settled, shard, period).await?;
     read_facts(cluster, shard, within, &mut facts, |subject, fact| {
-        if looks_up && matches!(&fact, Fact::Decided(_, it) if matches!(it.event, OrderEvent::Shipped(_))) {
+        if looks_up
+            && let Fact::Decided(_, decision) = &fact
+            && let OrderEvent::Shipped(_) | OrderEvent::ShipmentVoided(_) = decision.event
+        {
             lookups.add(subject);
         }
         let may_ship = matches!(&fact, Fact::Placed(_, order) if order.ship);
@@ -108,9 +112,18 @@ pub async fn each_shipped_order(
     lookups.run(cluster, shard, &mut facts).await?;
     facts.each_order(&mut |exported| {
         let Exported::Order(mut order) = exported else { return true };
-        order.shipments.retain(is_wanted);
+        order.shipments = shipments_within(&times, &order);
         order.shipments.is_empty() || each((*order).into())
     })
+}
+
+/// The order's shipments that were made within `times`, without their corrections, and then those voided within `times`.
+fn shipments_within(times: &Range<LedgerTime>, order: &Order) -> Vec<Shipment> {
+    let as_made = |shipment: &Shipment| Shipment { voided: None, tracking: None, ..shipment.clone() };
+    let is_voided =
+        |shipment: &&Shipment| shipment.voided.as_ref().is_some_and(|void| times.contains(&void.time));
+    let made = order.shipments.iter().filter(|shipment| times.contains(&shipment.time)).map(as_made);
+    made.chain(order.shipments.iter().filter(is_voided).cloned()).collect()
 }
 
 /// Passes the facts in a range of the ledger through `select`, and adds the results to `facts`.

@@ -50,7 +50,7 @@ pub fn take_queues(shards: &mut Shards, payment: usize) -> Vec<(ShardNo, Vec<Del
 /// moves that make units available come first, and those that take units out of stock come last.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
-    /// Restocks, and the releases of units that stock is known to hold.
+    /// Restocks, voids of shipments, and the releases of units that stock is known to hold.
     Returns,
     /// All other moves that keep the units in stock, such as from held to committed.
     Shifts,
@@ -126,7 +126,7 @@ impl Recovery<'_> {
             let own_pass = match owed.kind() {
                 // Leave open holds to `Self::cover`, which later checks whether enough units are left for them.
                 Some(MoveKind::Hold) if state == OrderState::Held => continue,
-                Some(MoveKind::Restock(_)) => Pass::Returns,
+                Some(MoveKind::Restock(_) | MoveKind::Unship(_)) => Pass::Returns,
                 Some(MoveKind::Release) if replaces.is_none() && !is_unknown => Pass::Returns,
                 Some(kind) if kind.route().1 != Pool::Outside => Pass::Shifts,
                 Some(_) | None => Pass::Departures,

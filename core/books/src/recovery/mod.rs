@@ -5,7 +5,8 @@
 //! 1. All ledgers get a new epoch, a number that invalidates the cursors from before the recovery.
 //! 2. `catch_up` carries out the decisions that stock lacks: unfinished confirmations, queued deliveries, and those that only a lost
 //!    copy of stock had.
-//! 3. `paid` sets each account's committed units from the orders that have units to ship.
+//! 3. `paid` sets each account's committed units from the orders that have units to ship. `forgotten` finds the moves
+//!    of such units that only stock remembers.
 //! 4. `holds` ends the open holds that the remaining units cannot cover, and sets each item's held units from the other holds.
 //!
 //! If the cluster level is 2, the recovery writes nothing that needs a higher level.
@@ -13,6 +14,7 @@
 mod carried_out;
 mod catch_up;
 mod expected;
+mod forgotten;
 mod holds;
 mod paid;
 mod shards;
@@ -60,7 +62,8 @@ pub struct Repairs {
     /// The accounts whose committed units did not match the orders that wait to be shipped, with the committed units before
     /// and after the repair. Units that no order needs are written off.
     pub committed: BTreeMap<ItemId, (u64, u64)>,
-    /// The orders for which stock has carried out a shipment or a cancellation that the surviving copy of payment lacks.
+    /// The orders for which stock has carried out a shipment, its void or a cancellation that the surviving copy of
+    /// payment lacks. A lost shipment does not count if its void is lost too.
     pub outdated: BTreeSet<OrderName>,
     /// The units that orders have yet to ship, and that stock did not have. The recovery has added them as committed units.
     pub unshippable: UnitsByAccount,

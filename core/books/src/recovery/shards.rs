@@ -6,9 +6,10 @@ use crate::backup::restore::Tables;
 use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::{Account, Head, LedgerAnswer, LedgerOp, LedgerTime, Position};
 use kassa_contract::level::Level;
-use kassa_contract::orders::Order;
+use kassa_contract::orders::{Order, OrderName};
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::Shard;
+use kassa_protocols::placement::shard_of;
 use kassa_protocols::tables::{Disk, State};
 use kassa_shop::ledger::{self, Entry, ForkReason, Ledger};
 use kassa_shop::machine::Saved;
@@ -61,6 +62,11 @@ impl<'a> Shards<'a> {
     pub fn stock_of(&mut self, item: &ItemId) -> (&mut Stock, &mut State) {
         let replica = &mut self.stock[usize::from(stock_shard(&item.0, self.plan.shards).0)];
         (&mut replica.machine, &mut replica.state)
+    }
+
+    pub fn find_order(&mut self, name: &OrderName) -> Option<Order> {
+        let home = shard_of(name.customer.0.as_bytes(), self.plan.shards);
+        Payments::find_order(&mut self.payment[usize::from(home.0)].state, name)
     }
 
     /// Calls `each` with every order, and the number of its payment shard.

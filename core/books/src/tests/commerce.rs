@@ -1,5 +1,6 @@
 //! Tests the audit, the report and the export with an order that uses currencies, locations, a replacement and shipping.
 
+use super::corrections::corrected_story;
 use super::forged::Forged;
 use super::orders::{HOLD, at, name};
 use super::*;
@@ -112,7 +113,8 @@ impl Shop {
 
     fn ship_pen(&self, id: &str) {
         let shipment =
-            ShipmentRequest { id: id.into(), lines: vec![(LineName::Index(0), 1)], reference: None }.into();
+            ShipmentRequest { id: id.into(), lines: vec![(LineName::Index(0), 1)], ..Default::default() }
+                .into();
         self.payment(&payment::Command::Ship { order: at(2), shipment });
     }
 
@@ -135,15 +137,16 @@ impl Shop {
 
 #[test]
 fn a_cut_is_audited_and_exported_alike_wherever_the_trim_is_and_whatever_follows() {
-    for (trim, cut) in (0..=STORY.len()).flat_map(|cut| (0..=cut).map(move |trim| (trim, cut))) {
+    let story = corrected_story();
+    for (trim, cut) in (0..=story.len()).flat_map(|cut| (0..=cut).map(move |trim| (trim, cut))) {
         let shop = Shop::new();
-        shop.play(&STORY[..trim]);
+        shop.play(&story[..trim]);
         shop.advance(100_000);
-        shop.play(&STORY[trim..cut]);
+        shop.play(&story[trim..cut]);
         let whole = now(Settled::take(&shop)).unwrap();
         let trimmed = now(Settled::as_if_trimmed(&shop, LedgerTime(2_000))).unwrap();
         let expected = shop.export(&whole).unwrap();
-        shop.play(&STORY[cut..]);
+        shop.play(&story[cut..]);
         for settled in [whole, trimmed] {
             // Only a trimmed entry could tell the listing from before the first step.
             let expected = Some(&expected).filter(|_| cut > 0 || settled.trimmed().is_none());

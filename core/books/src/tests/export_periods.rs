@@ -1,6 +1,6 @@
 //! Tests that the export of a period has the rows of the whole export, and reads little else.
 
-use super::commerce::STORY;
+use super::corrections::corrected_story;
 use super::forged::Forged;
 use super::*;
 use crate::export::{each_account, each_entry_in, each_order, each_shipped_order, to_the_end};
@@ -11,7 +11,7 @@ use serde_json::Value;
 const STOCK: Shard = Shard { module: Module::Stock, no: ShardNo(0) };
 const PAYMENT: Shard = Shard { module: Module::Payment, no: ShardNo(0) };
 /// The time after the last step of [`Shop::over_time`].
-const END: u64 = 1_140;
+const END: u64 = 1_200;
 
 fn cancel(shop: &Shop, n: u64) {
     let order = CartRef { user: "ann".into(), order: format!("c{n}").into(), incarnation: Incarnation(0) };
@@ -26,7 +26,7 @@ fn steps() -> Vec<fn(&Shop)> {
         shop.sell(8);
     };
     let cancellation: fn(&Shop) = |shop| cancel(shop, 7);
-    [&[checkouts], &STORY[..], &[cancellation]].concat()
+    [&[checkouts], &corrected_story()[..], &[cancellation]].concat()
 }
 
 impl Shop {
@@ -53,8 +53,10 @@ fn rows(cluster: &impl Cluster, settled: &Settled, times: Range<u64>) -> [Vec<Va
     let [mut orders, mut shipments, mut entries] = [const { Vec::new() }; 3];
     // A record that was rewound to the cut lacks the deadline of its hold.
     let order = |it| orders.push(json!(shapes::Order { expires_at: None, ..it }));
-    let shipped =
-        |order: shapes::Order| shipments.extend(order.shipments.iter().map(|it| json!([order.id, it])));
+    let shipped = |order: shapes::Order| {
+        shipments.extend(order.shipments.iter().map(|it| json!([order.id, it])));
+        shipments.extend(order.voided_shipments.iter().map(|it| json!([order.id, it])));
+    };
     let entry = |it| entries.push(json!(shapes::Entry::of(&it)));
     now(each_order(cluster, settled, PAYMENT, period, to_the_end(order))).unwrap();
     now(each_shipped_order(cluster, settled, PAYMENT, period, to_the_end(shipped))).unwrap();
@@ -68,8 +70,8 @@ fn periods_add_up_to_the_whole_wherever_the_trim_is_and_whatever_follows_the_cut
     // With other entries after the period, the export looks records up.
     for (cut, other_entries) in (0..=steps.len()).flat_map(|cut| [(cut, 0), (cut, 300)]) {
         let shop = Shop::over_time(&steps[..cut], other_entries);
-        let cuts =
-            [0, 1_055, 1_095].map(|trim| now(Settled::as_if_trimmed(&shop, LedgerTime(trim))).unwrap());
+        let cuts = [0, 1_055, 1_095, 1_135]
+            .map(|trim| now(Settled::as_if_trimmed(&shop, LedgerTime(trim))).unwrap());
         let wholes = cuts.each_ref().map(|settled| rows(&shop, settled, 0..u64::MAX));
         shop.play(&steps[cut..]);
         for (settled, whole) in cuts.iter().zip(wholes) {
@@ -95,7 +97,7 @@ fn an_old_period_takes_no_more_requests_in_a_longer_ledger() {
         let refunded: Value = orders.iter().map(|it| json!([it["id"], it["refunded"]])).collect();
         assert_eq!(
             (refunded, shipments.len()),
-            (json!([["c7", "6"], ["c8", "0"], ["o1", "0"], ["o2", "8"]]), 1)
+            (json!([["c7", "6"], ["c8", "0"], ["o1", "0"], ["o2", "20"]]), 1)
         );
         requests.get()
     });

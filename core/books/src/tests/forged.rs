@@ -2,7 +2,7 @@
 
 use super::commerce::EUR;
 use super::*;
-use kassa_contract::orders::{Refund, Shipment};
+use kassa_contract::orders::{Refund, Shipment, Tracking};
 use kassa_shop::ledger::{Body, Change, Decision, MoveKind, OrderEvent, Posting};
 
 /// A shop whose answers pass through a function.
@@ -88,6 +88,7 @@ fn a_forged_record_is_named() {
     records("the committed units are 0 and 2", |it| it.committed = 0);
     records("item pen: its record differs", |it| it.listing.prices.clear());
     records("item cup: its record differs", |it| it.listing.off_sale = true);
+    records("the name, the prices", |it| it.listing.name = "Pen".into());
     records("the balances in EUR are 0 and 38", |it| it.balances.clear());
     records("the balances in EUR are 1 and 0", |it| _ = it.balances.insert(EUR, Money::whole(1)));
     answers("location pen/north: 2 units are committed, and its open orders have 4", &|answer| {
@@ -146,6 +147,9 @@ fn a_forged_decision_is_named() {
     extensions("does not make the hold longer", |it| it.event = OrderEvent::Extended(LedgerTime(1)));
     shipments("its entry of version 4 does not continue", |it| it.version += 1);
     shipments("a shipment is made twice", |it| it.id = "first".into());
+    shipments("a new shipment is already corrected", |it| {
+        it.tracking = Some(Tracking { time: it.time, version: it.version, reference: "1Z9".into() })
+    });
     shipments("a shipment names an unknown line", |it| it.lines[0].0 = 1);
     shipments("are shipped or cancelled than were committed", |it| it.lines[0].1 = 3);
     shipments("are returned than were shipped", |it| it.lines[0].1 = 0);

@@ -1,5 +1,7 @@
-//! Tests that the memory of a restore does not grow with the shop.
+//! Tests that a restore reaches any time, and that its memory does not grow with the shop.
 
+use super::commerce::STORY;
+use super::corrections::corrected_story;
 use super::orders::HOLD;
 use super::*;
 use crate::backup::reader::Moment;
@@ -135,4 +137,48 @@ fn a_restore_with_little_memory_writes_the_same_records_in_small_batches() {
     });
     assert!(small.largest_write.get() <= 150, "{} records were in memory", small.largest_write.get());
     assert!(*small.records.0.lock().unwrap() == *large.records.0.lock().unwrap());
+}
+
+/// The orders and the accounts, once stock has carried out all decisions.
+fn books(cluster: &impl Cluster) -> serde_json::Value {
+    let settled = now(Settled::take(cluster)).unwrap();
+    let [stock, payment] = [Module::Stock, Module::Payment].map(|module| Shard::new(module, 0));
+    let accounts = [stock, payment].map(|shard| now(export::accounts(cluster, &settled, shard)).unwrap());
+    json!([accounts, now(export::orders(cluster, &settled, payment)).unwrap()])
+}
+
+#[test]
+fn each_correction_is_restored_even_if_stock_had_not_heard_of_it() {
+    let (shop, files, origin) =
+        (Shop::after_story(), Files::default(), Origin { shards: 1, ..Origin::default() });
+    let writer = now(Writer::open(&files, &origin, Sizes::of(1))).unwrap();
+    now(writer.scan(&shop, |_, _| {})).unwrap();
+    let mut expected = Vec::new();
+    for (time, correct) in (2_000..).step_by(100).zip(&corrected_story()[STORY.len()..]) {
+        shop.advance(time);
+        correct(&shop);
+        shop.advance(time + 50);
+        shop.play(&[|_| {}]);
+        expected.push((LedgerTime(time), books(&shop)));
+    }
+    now(writer.run(&shop, &origin, |_, _| {})).unwrap();
+
+    let plan = Plan { shape: Shape { shards: 1, keeps_carts: true }, epoch: 1, memory_bytes: usize::MAX };
+    let mut completed = 0;
+    for (time, expected) in expected {
+        let moment = now(Moment::open(&files, Some(time))).unwrap();
+        let restored = now(restore(&moment, plan, &Output::default(), |_, _| {})).unwrap();
+        // The manifest names no level, so the restore has to tell it from the entries.
+        assert_eq!(
+            (restored.level, findings(&restored), books(&restored)),
+            (Level::CORRECTIONS, vec![], expected)
+        );
+        completed += restored.completed;
+    }
+    assert_eq!(completed, 1, "the shipment's void was in the outbox");
+
+    let mut too_new = now(Moment::open(&files, None)).unwrap();
+    too_new.manifest.origin = levels::with_level(origin, Level(200));
+    let refusal = now(restore(&too_new, plan, &Output::default(), |_, _| {})).err().unwrap().to_string();
+    assert!(refusal.starts_with("the backup has data of cluster level 200"), "{refusal}");
 }

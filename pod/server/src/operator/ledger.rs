@@ -12,8 +12,10 @@ use kassa_api::v1::{Pod, check_ledger, encode_answer, lists};
 use kassa_books::backup::levels;
 use kassa_books::{Cluster, all_shards, report, shapes};
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Op, Outcome, Request};
+use kassa_contract::sales::MoneySum;
 use kassa_protocols::ids::{OpId, Shard};
 use kassa_runtime::{Handle, clock};
 use serde::Serialize;
@@ -39,14 +41,17 @@ pub fn routes() -> Router<Handle> {
 }
 
 async fn today(State(handle): State<Handle>) -> Result<Response, Problem> {
-    let now = clock::wall();
-    let Sales { sales, sold, refunds, refunded } =
-        report::today(&Pod::new(&handle, TODAY_WAIT)?, now).await?;
+    let (pod, now) = (Pod::new(&handle, TODAY_WAIT)?, clock::wall());
+    let Sales { sales, sold, refunds, refunded } = report::today(&pod, now).await?;
+    let has_voids = check_ledger(&handle)?.status.level >= Level::CORRECTIONS;
+    let voided = if has_voids { report::voided_today(&pod, now).await? } else { MoneySum::default() };
     // A sum stops counting at the largest amount.
     let exact = sold.max(refunded) < Money::MAX;
-    let (time, sold, refunded) = (shapes::time(now), sold.to_string(), refunded.to_string());
-    Ok(Json(json!({"time": time, "sales": sales, "sold": sold, "refunds": refunds, "refunded": refunded, "exact": exact}))
-        .into_response())
+    let sums = json!({
+        "time": shapes::time(now), "sales": sales, "sold": sold.to_string(), "refunds": refunds, "refunded": refunded.to_string(),
+        "voided": voided.to_string(), "exact": exact,
+    });
+    Ok(Json(sums).into_response())
 }
 
 async fn cut(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {

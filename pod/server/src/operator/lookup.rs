@@ -13,7 +13,7 @@ use kassa_api::problem::{Code, Problem};
 use kassa_api::v1::Pod;
 use kassa_books::shapes::ItemOrCustomer;
 use kassa_books::{pages, shapes};
-use kassa_contract::orders::{Locator, Order, OrderName, Ref};
+use kassa_contract::orders::{Locator, Order, OrderName, Ref, Refund, Shipment};
 use kassa_contract::request::{Answer, ItemId, Op, OrderId, Outcome, Refusal, Request, UserId};
 use kassa_contract::v1::{V1Answer, V1Op};
 use kassa_node::Reply;
@@ -214,17 +214,24 @@ fn state(order: Order) -> Value {
     state
 }
 
-/// Lists the order's creation, capture, shipments and refunds, oldest first.
+/// Lists the order's creation, capture, shipments, refunds and corrections, oldest first.
 ///
 /// The release or expiry of a hold is left out, because only the ledger records its time. The same goes for a capture that was
 /// made before the cluster reached level 3.
 fn history(order: &Order) -> Vec<String> {
     let mut events = vec![(order.created_at, "created".to_owned())];
     events.extend(order.captured_at.map(|time| (time, "captured".to_owned())));
-    events.extend(order.shipments.iter().map(|it| (it.time, format!("shipment {}", it.id))));
-    events.extend(
-        order.refunds.iter().map(|it| (it.time, format!("refund {} of {}: {}", it.id, it.amount, it.reason))),
-    );
+    for Shipment { id, time, tracking, voided, .. } in &order.shipments {
+        events.push((*time, format!("shipment {id}")));
+        events
+            .extend(tracking.iter().map(|it| (it.time, format!("shipment {id} tracked: {}", it.reference))));
+        events.extend(voided.iter().map(|it| (it.time, format!("shipment {id} voided: {}", it.reason))));
+    }
+    for Refund { id, time, amount, reason, settled, voided, .. } in &order.refunds {
+        let kind = if *settled { "settled refund" } else { "refund" };
+        events.push((*time, format!("{kind} {id} of {amount}: {reason}")));
+        events.extend(voided.iter().map(|it| (it.time, format!("{kind} {id} voided: {}", it.reason))));
+    }
     events.sort_by_key(|(time, _)| *time);
     events.into_iter().map(|(time, what)| format!("{}: {what}", shapes::time(time))).collect()
 }

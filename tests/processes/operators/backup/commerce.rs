@@ -119,9 +119,9 @@ fn check_exports(shop: &Shop) {
     let tables =
         ["items", "prices", "locations", "balances", "shipments", "orders"].map(|name| shop.table(name));
     expect_test::expect![[r#"
-        sku,price,available,reserved,held,on_hand,version,id_check,committed,for_sale,has_price
-        COAT,,0,0,0,0,2,x6435414c,0,true,false
-        MUG,1,999,0,0,999,4,x96d8bcba,0,false,true
+        sku,price,available,reserved,held,on_hand,version,id_check,committed,for_sale,has_price,name
+        COAT,,0,0,0,0,2,x6435414c,0,true,false,
+        MUG,1,999,0,0,999,4,x96d8bcba,0,false,true,
 
         sku,currency,price,id_check
         COAT,EUR,20,x6435414c
@@ -133,8 +133,8 @@ fn check_exports(shop: &Shop) {
         customer,currency,balance,id_check
         ann,EUR,30,x482c8948
 
-        time,customer,order,shipment,reference,line,sku,location,quantity
-        TIME,ann,new,s,'@post,0,COAT,'=north,1
+        time,customer,order,shipment,reference,line,sku,location,quantity,voided_quantity
+        TIME,ann,new,s,'@post,0,COAT,'=north,1,0
 
         created_at,customer,id,state,payment,reference,discount,total,refunded,line,sku,quantity,unit_price,units_refunded,currency,tax_included,paid_at,fulfilment,replaces,replaced_by,currency_discount,currency_total,currency_refunded,tax,refunded_tax,wallet_amount,external_amount,currency_unit_price,line_discount,line_tax,line_total,location,units_shipped,units_cancelled
         TIME,ann,new,paid,external,,0,0,0,0,COAT,4,0,1,EUR,false,TIME,partial,old,,0,92,23,12,3,10,82,20,0,12,92,'=north,1,1
@@ -146,10 +146,10 @@ fn check_exports(shop: &Shop) {
     let is_shown =
         |row: &&str| ["time,", "shipped,", "order.refunded,"].iter().any(|part| row.contains(part));
     expect_test::expect![[r#"
-        time,kind,account_type,account,version,delta,balance,held,price,amount,order_customer,order,cart,refund,adjustment,reason,committed,currency,currency_delta,currency_balance,currency_amount,wallet_amount,external_amount,shipment,expires_at,replaced_by,tax,reference
-        TIME,order.refunded,customer,ann,10,0,999,,,0,ann,new,,r,,late,,EUR,0,40,23,0,23,,,,3,
-        TIME,order.shipped,customer,ann,9,0,999,,,0,ann,new,,,,,,EUR,0,40,92,10,82,s,,,12,
-        TIME,stock.shipped,location,COAT/%3Dnorth,7,-1,6,0,,,ann,new,,,,,3,,,,,,,s,,,,"#]].assert_eq(&Vec::from_iter(entries.lines().filter(is_shown)).join("\n"));
+        time,kind,account_type,account,version,delta,balance,held,price,amount,order_customer,order,cart,refund,adjustment,reason,committed,currency,currency_delta,currency_balance,currency_amount,wallet_amount,external_amount,shipment,expires_at,replaced_by,tax,reference,settled_amount,actor,shipment_reference
+        TIME,order.refunded,customer,ann,10,0,999,,,0,ann,new,,r,,late,,EUR,0,40,23,0,23,,,,3,,0,,
+        TIME,order.shipped,customer,ann,9,0,999,,,0,ann,new,,,,,,EUR,0,40,92,10,82,s,,,12,,0,,
+        TIME,stock.shipped,location,COAT/%3Dnorth,7,-1,6,0,,,ann,new,,,,,3,,,,,,,s,,,,,,,"#]].assert_eq(&Vec::from_iter(entries.lines().filter(is_shown)).join("\n"));
 }
 
 fn check_report(shop: &Shop) {

@@ -1,5 +1,7 @@
 //! Tests of `kassa recover` with committed units, locations, replaced holds and wallet parts.
 
+mod voids;
+
 use super::*;
 use kassa_contract::ledger::{Account, LedgerTime};
 use kassa_contract::orders::ShipmentRequest;
@@ -45,8 +47,10 @@ impl Units {
                 (_, true) => &mut sum.committed,
                 (_, false) => &mut sum.gone,
             } += order.lines[at].quantity;
-            let shipped =
-                order.shipments.iter().flat_map(|it| &it.lines).map(|&(line, units)| (line, units, false));
+            let shipped = order
+                .standing_shipments()
+                .flat_map(|it| &it.lines)
+                .map(|&(line, units)| (line, units, false));
             let cancelled = order
                 .refunds
                 .iter()
@@ -133,7 +137,10 @@ impl Shop {
             let index = LineName::Index(self.rng.random_range(0..2));
             match (order.expires_at, self.rng.random_range(0..8)) {
                 (None, 0..=1) => {
-                    return V1Op::Ship(at, ShipmentRequest { id, lines: vec![(index, 1)], reference: None });
+                    return V1Op::Ship(
+                        at,
+                        ShipmentRequest { id, lines: vec![(index, 1)], ..Default::default() },
+                    );
                 }
                 (None, n) => {
                     let lines =
@@ -189,6 +196,13 @@ impl Shop {
         })
     }
 
+    /// Recovers each shard from any of the copies.
+    fn recover_at_random(&mut self, copies: &[Disk]) -> Repairs {
+        let shards = kassa_books::all_shards(self).into_iter().chain([Shard::CLUSTER]);
+        let sources: BTreeMap<_, _> = shards.map(|it| (it, self.rng.random_range(0..copies.len()))).collect();
+        self.recover(copies, |shard| sources[&shard]).0
+    }
+
     /// Recovers with the `old` copy of one module, and with the present state of the other.
     fn lose(&mut self, module: Module, old: Disk) -> Repairs {
         let copies = [old, self.copy()];
@@ -228,9 +242,7 @@ fn shards_of_any_moments_offer_no_unit_that_an_order_has() {
         let mut shop = Shop::with_wallets(seed);
         shop.open_north(None);
         let copies = shop.sell_and_copy(Shop::fitting_request);
-        let shards = kassa_books::all_shards(&shop).into_iter().chain([Shard::CLUSTER]);
-        let sources: BTreeMap<_, _> = shards.map(|it| (it, shop.rng.random_range(0..copies.len()))).collect();
-        let (repairs, _) = shop.recover(&copies, |shard| sources[&shard]);
+        let repairs = shop.recover_at_random(&copies);
         assert!(repairs.oversold.is_empty(), "{repairs:?}");
         for ((available, ordered), (sku, location)) in shop.check_orders().into_iter().zip(ACCOUNTS) {
             let reported = repairs.unshippable.get(&ItemId::from(sku).at(location)).copied();

@@ -7,8 +7,18 @@ use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use std::io;
 
-pub const SHIPMENTS: &[&str] =
-    &["time", "customer", "order", "shipment", "reference", "line", "sku", "location", "quantity"];
+pub const SHIPMENTS: &[&str] = &[
+    "time",
+    "customer",
+    "order",
+    "shipment",
+    "reference",
+    "line",
+    "sku",
+    "location",
+    "quantity",
+    "voided_quantity",
+];
 
 /// The name and the value of each column of one row.
 pub struct Part(Vec<(&'static str, Value)>);
@@ -60,15 +70,18 @@ pub fn locations(account: &ItemOrCustomer) -> Vec<Part> {
     rows.map(|cells| Part::new(csv::LOCATIONS, &cells)).collect()
 }
 
-/// One row for each line of each shipment.
-pub fn shipments(Order { customer, id, lines, shipments, .. }: &Order) -> Vec<Part> {
+/// One row for each line of each shipment, and one more at the time of its void. A void's units have their own column, so that
+/// a reader who knows nothing of voids does not count them as shipped again.
+pub fn shipments(Order { customer, id, lines, shipments, voided_shipments, .. }: &Order) -> Vec<Part> {
+    let made = shipments.iter().map(|it| (&it.time, &it.id, &it.reference, &it.lines, false));
+    let voids = voided_shipments.iter().map(|it| (&it.voided.time, &it.id, &it.reference, &it.lines, true));
     let mut rows = Vec::new();
-    for shipment in shipments {
-        let (time, reference) = (&shipment.time, &shipment.reference);
-        for it in &shipment.lines {
+    for (time, shipment, reference, shipped_lines, is_void) in made.chain(voids) {
+        for it in shipped_lines {
             let (sku, location) = lines.get(it.line).map(|line| (&line.sku, &line.location)).unzip();
+            let (shipped, voided) = if is_void { (0, it.quantity) } else { (it.quantity, 0) };
             let cells =
-                json!([time, customer, id, shipment.id, reference, it.line, sku, location, it.quantity]);
+                json!([time, customer, id, shipment, reference, it.line, sku, location, shipped, voided]);
             rows.push(Part::new(SHIPMENTS, &cells));
         }
     }

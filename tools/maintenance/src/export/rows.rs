@@ -8,7 +8,7 @@ use kassa_contract::money::Money;
 use std::io;
 
 /// The columns that follow those of `csv::ITEMS`.
-pub const ITEMS_ADDED: &[&str] = &["committed", "for_sale", "has_price"];
+pub const ITEMS_ADDED: &[&str] = &["committed", "for_sale", "has_price", "name"];
 pub const ORDERS: &[&str] = &[
     "created_at",
     "customer",
@@ -74,6 +74,9 @@ pub const ENTRIES: &[&str] = &[
     "replaced_by",
     "tax",
     "reference",
+    "settled_amount",
+    "actor",
+    "shipment_reference",
 ];
 
 impl Rows for ItemOrCustomer {
@@ -87,7 +90,7 @@ impl Rows for ItemOrCustomer {
                     csv.value(Some(count));
                 }
                 csv.plain(&*id_check(&it.sku)).value(Some(it.committed));
-                csv.value(Some(it.for_sale)).value(Some(it.has_price));
+                csv.value(Some(it.for_sale)).value(Some(it.has_price)).text(it.name.as_deref());
             }
             Self::Customer(it) => {
                 csv.text(&*it.id).plain(&*it.balance).value(Some(it.version)).plain(&*id_check(&it.id));
@@ -165,6 +168,9 @@ impl Rows for EntryRow {
             .text(entry.replaced_by.as_deref())
             .plain(self.tax.as_deref())
             .text(self.reference.as_deref())
+            .plain(entry.settled_amount.as_deref())
+            .text(entry.actor.as_deref())
+            .text(entry.shipment_reference.as_deref())
             .end_row()
     }
 }

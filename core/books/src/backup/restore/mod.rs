@@ -18,7 +18,7 @@ mod shards;
 pub use shards::{Replica, Tables};
 
 use super::reader::Moment;
-use super::{Result, Target, levels};
+use super::{Error, Result, Target, levels};
 use crate::Cluster;
 use crate::spill::Scratch;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp};
@@ -93,13 +93,15 @@ struct Work<'a, T> {
     batches: BTreeMap<Incarnation, BatchRecord>,
     /// The highest Paxos ballot round in any transaction id that was read so far. The new cluster starts above it.
     round: u64,
+    /// The manifest's level, or a higher one that a record or an entry needs. `kassa backup` of 0.2.0 records no levels, and
+    /// the pod that a backup asks may not have heard of a new level yet.
     level: Level,
 }
 
 /// Writes the new cluster's records to `tables`. `progress` gets the bytes read and their total.
 ///
 /// # Errors
-/// If a file that is needed is damaged, the target or the tables fail, or carts would have to change their shards.
+/// If a file that is needed is damaged or too new, the target or the tables fail, or carts would have to change their shards.
 pub async fn restore(
     moment: &Moment<'_, impl Target>,
     plan: Plan,
@@ -126,6 +128,12 @@ pub async fn restore_up_to(
     };
     let memory = Memory::new(tables, plan.memory_bytes, &mut report);
     let level = levels::level_at(&moment.manifest.origin, moment.time);
+    if level > Level::HIGHEST {
+        return Err(Error::Refused(format!(
+            "the backup has data of cluster level {level}, and this kassa reads up to level {}: use the cluster's release",
+            Level::HIGHEST
+        )));
+    }
     let mut work = Work { moment, shape: plan.shape, memory, batches: BTreeMap::new(), round: 0, level };
     carts::check_scan(moment, plan.shape)?;
     let ledger = || Ledger::restored(moment.history.began, moment.horizon(), plan.epoch);

@@ -7,7 +7,7 @@
 use super::shards::{Replica, states};
 use super::{Work, carts};
 use crate::backup::reader::Merged;
-use crate::backup::{Result, Target, levels};
+use crate::backup::{Result, Target};
 use kassa_contract::items::stock_shard;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{Module, Shard, ShardNo};
@@ -71,8 +71,8 @@ impl<T: Target> Work<'_, T> {
                     self.import_batch(decode(&stored), replicas)?;
                     continue;
                 }
-                if self.level < Level::COMMERCE && M::is_extended(&key, &stored) {
-                    self.level = Level::COMMERCE;
+                if self.level < Level::HIGHEST {
+                    self.level = self.level.max(M::level_of(&key, &stored));
                 }
                 let Replica { machine, state, .. } = &mut replicas[place(M::home(&key, self.shape.shards))];
                 self.round = self.round.max(machine.import(state, key, stored, self.shape));
@@ -111,7 +111,7 @@ impl<T: Target> Work<'_, T> {
                 continue;
             }
             self.round = self.round.max(round(&entry));
-            self.level = self.level.max(levels::of_entry(&entry));
+            self.level = self.level.max(entry.level());
             if let Some(owner) = entry.owner() {
                 let home = if M::MODULE == Module::Stock {
                     stock_shard(owner, shape.shards)

@@ -22,9 +22,10 @@
 //!
 //! # Layout
 //! [`paxos`] and [`eventual`] are the two protocols, and never import each other. [`ids`], [`members`], [`time`],
-//! [`effects`], [`encoding`], [`placement`], [`tables`], [`patience`] and [`timeline`] are shared building blocks.
-//! [`breaks`] lets the simulator inject bugs.
+//! [`effects`], [`encoding`], [`placement`], [`tables`], [`patience`], [`timeline`] and [`attendance`] are shared
+//! building blocks. [`breaks`] lets the simulator inject bugs.
 
+pub mod attendance;
 pub mod breaks;
 pub mod collect;
 pub mod effects;

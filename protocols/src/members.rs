@@ -169,8 +169,11 @@ impl Members {
         if there == self.count || there >= next.majority() || breaks::is("needed-at-once") {
             return Some(next);
         }
-        let other = self.iter().find(|member| !keeps_up(member))?;
-        if there + 1 < self.count || wanted.contains(other) {
+        let other = self.iter().find(|member| !keeps_up(member) && !wanted.contains(*member))?;
+        // With five members, a lost zone takes two at once. They are replaced one after the other.
+        let away = self.iter().filter(|member| *member != me && presence(*member) == Presence::Away).count();
+        let are_all_away = there + away == self.count && there >= self.majority();
+        if there + 1 < self.count && !are_all_away {
             return None;
         }
         match presence(other) {
@@ -277,6 +280,21 @@ mod tests {
             Some(members(&[0, 1, 2, 3, 4])),
             "three of five"
         );
+    }
+
+    #[test]
+    fn two_absent_members_of_five_are_replaced_in_turn() {
+        let next = |wanted: &[u8], fifth: Presence| {
+            let presence = |member: Member| match member.pod.0 {
+                3 => Presence::Away,
+                4 => fifth,
+                _ => Presence::KeepsUp,
+            };
+            members(&[0, 1, 2, 3, 4]).towards(&members(wanted), PodId(0).into(), presence, |_| true)
+        };
+        assert_eq!(next(&[0, 1, 2, 3, 5], Presence::Away), Some(members(&[0, 1, 2, 3, 4, 5])));
+        assert_eq!(next(&[0, 1, 3, 4, 5], Presence::Away), None, "both absent members are to stay");
+        assert_eq!(next(&[0, 1, 2, 4, 5], Presence::Lags), None, "a member that lags is waited for");
     }
 
     #[test]

@@ -25,3 +25,4 @@ pub mod status;
 pub mod text;
 mod time;
 pub mod v1;
+pub mod zone;

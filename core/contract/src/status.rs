@@ -1,6 +1,7 @@
 //! The types in the response of a pod's `/status` route.
 
 use crate::level::{Build, Level};
+use crate::zone::ZoneStatus;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -65,6 +66,8 @@ pub struct Status {
     /// The time that the last backup has reached, in milliseconds since 1970.
     #[serde(default)]
     pub backup_ms: Option<u64>,
+    #[serde(default)]
+    pub zones: ZoneStatus,
 }
 
 /// What a pod knows of the cluster's size.

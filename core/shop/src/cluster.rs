@@ -16,6 +16,7 @@ use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Refusal, Scale};
+use kassa_contract::zone::Zone;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, Incarnation, Member, OpId, PodId, Shard};
 use kassa_protocols::members::Members;
@@ -85,6 +86,11 @@ pub enum Command {
     Level(Level),
     /// Records that a backup has all data up to this time. Only monitoring reads the time.
     BackedUp(LedgerTime),
+    /// A pod reports its zone, or that it has none. The command exists from level 4 on.
+    Zone {
+        pod: PodId,
+        zone: Option<Zone>,
+    },
 }
 
 /// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
@@ -260,6 +266,10 @@ impl Machine for Cluster {
                 self.backup = Some(*time);
                 view.set(Bytes::from_static(BACKUP), encode(time));
                 Outcome::Done(Answer::BackupNoted)
+            }
+            Command::Zone { pod, zone } => {
+                self.plan.set_zone(view, *pod, zone.as_ref());
+                Outcome::Acknowledged
             }
         };
         if self.plan.version != version {

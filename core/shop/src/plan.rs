@@ -8,10 +8,11 @@
 //! Each new replica gets a number that no earlier replica of the shard on that pod had. A replica that starts empty
 //! does not know its predecessor's Paxos promises, so it must count as a different member.
 //!
-//! `moves` chooses the next move, and [`Schedule`] sets the pace.
+//! `moves` chooses the next move, `zones` says which pods fail together, and [`Schedule`] sets the pace.
 
 mod moves;
 mod schedule;
+mod zones;
 
 pub use schedule::Schedule;
 
@@ -19,12 +20,14 @@ use super::machine::{decode, encode};
 use bytes::Bytes;
 use kassa_contract::request::{NotForgotten, NotScaled, Scale};
 use kassa_contract::status::{Move, PlanStatus};
+use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Member, Module, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use zones::Zones;
 
 const HOLDINGS: u8 = b'h';
 const SIZE: &[u8] = b"s";
@@ -72,6 +75,11 @@ impl Holding {
     pub fn is_moving(&self, is_up: impl Fn(PodId) -> bool) -> bool {
         !self.is_placed || self.spare().any(is_up)
     }
+
+    /// The pod with the newest replica. While the shard moves, that pod is the destination.
+    fn newest(&self) -> Option<PodId> {
+        self.held.iter().max_by_key(|(_, replica)| **replica).map(|(&pod, _)| pod)
+    }
 }
 
 /// The number of pods that hold data. `replicas` is the counter from which each new replica gets its number.
@@ -95,6 +103,7 @@ pub struct Plan {
     size: Size,
     /// Pairs of a pod that lost its disk and a shard that still lacks a member because of that loss.
     degraded: BTreeSet<(PodId, Shard)>,
+    zones: Zones,
     /// Rises with every change, so that readers can detect changes.
     pub version: u64,
 }
@@ -144,6 +153,7 @@ impl Plan {
             self.size = decode(stored);
         }
         self.degraded = view.scan(DEGRADED).first().map(|(_, stored)| decode(stored)).unwrap_or_default();
+        self.zones = Zones::load(view);
         self.version += 1;
     }
 
@@ -221,7 +231,14 @@ impl Plan {
     /// The pods that should vote in the cluster group.
     #[must_use]
     pub fn cluster_voters(&self) -> Vec<PodId> {
+        if self.has_zones() && !breaks::is("first-pods-vote") {
+            return self.voters_by_zone();
+        }
         self.wanted_pods().into_iter().take(CLUSTER_VOTERS_MAX).collect()
+    }
+    /// The number of replicas of each shard.
+    fn replicas(&self) -> usize {
+        self.shards.values().map(|holding| holding.wanted.len()).max().unwrap_or_default()
     }
     pub const fn shards(&self) -> &BTreeMap<Shard, Holding> {
         &self.shards
@@ -239,15 +256,23 @@ impl Plan {
     ///
     /// The destination of a moving shard never counts, since it may not have the data yet.
     pub fn lacks(&self, pod: PodId, count: impl Fn(PodId) -> bool) -> Option<Vec<PodId>> {
+        self.lacks_with_voters(pod, &self.cluster_voters(), count)
+    }
+
+    /// Like [`Self::lacks`], for a cluster group whose members are `voters`.
+    pub fn lacks_with_voters(
+        &self,
+        pod: PodId,
+        voters: &[PodId],
+        count: impl Fn(PodId) -> bool,
+    ) -> Option<Vec<PodId>> {
         let of_shard = |it: &Holding| {
             if it.is_placed {
                 return (it.wanted.clone(), it.wanted.len(), None);
             }
-            let comes = it.held.iter().max_by_key(|(_, replica)| **replica).map(|(&pod, _)| pod);
-            (it.held.keys().copied().collect(), it.wanted.len(), comes)
+            (it.held.keys().copied().collect(), it.wanted.len(), it.newest())
         };
-        let (voters, shards) = (self.cluster_voters(), self.shards.values().map(of_shard));
-        let all = shards.chain([(voters.clone(), voters.len(), None)]);
+        let all = self.shards.values().map(of_shard).chain([(voters.to_vec(), voters.len(), None)]);
         all.filter(|(set, ..)| set.contains(&pod)).find_map(|(set, size, comes)| {
             let others = set.into_iter().filter(|other| *other != pod);
             let (there, missing): (Vec<PodId>, Vec<PodId>) =
@@ -262,7 +287,7 @@ impl Plan {
     /// If the pods are too few for a shard's replicas, or if a module is given more pods than the cluster.
     pub fn scale(&mut self, view: &mut State, scale: impl Into<Scale>) -> Result<(), NotScaled> {
         let Scale { pods, payment, stock } = scale.into();
-        let replicas = self.shards.values().map(|holding| holding.wanted.len()).max().unwrap_or_default();
+        let replicas = self.replicas();
         for count in [Some(pods), payment, stock].into_iter().flatten() {
             if usize::from(count) < replicas {
                 let replicas = u8::try_from(replicas).unwrap_or(u8::MAX);
@@ -352,6 +377,9 @@ impl Plan {
     /// Handles the loss of a pod's disk. The pod gets a new, empty replica of each of its shards, except those that it
     /// was leaving.
     pub fn lost(&mut self, view: &mut State, pod: PodId) {
+        if !self.holds(pod) {
+            self.clear_zone(view, pod);
+        }
         for (shard, mut holding) in self.holdings_of(pod) {
             holding.held.remove(&pod);
             if holding.wanted.contains(&pod) {

@@ -7,6 +7,9 @@
 //! A pod with an empty disk may learn that the cluster has another disk on record for that pod. The pod then must not join,
 //! since it may have voted with the old disk and forgotten those votes. It waits until the others have agreed that its new disk
 //! replaces the lost one.
+//!
+//! A cluster with zones may outlive the disks of all its founding pods. Those pods must not form a second cluster when they
+//! return empty, so they first ask every other address: see [`Forming::after_asking`].
 
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
@@ -21,6 +24,8 @@ pub struct Forming {
     pods: BTreeSet<PodId>,
     /// Pods that have a configured address, but are not known to exist.
     unknown: BTreeSet<PodId>,
+    /// Pods that are no founders, and that may belong to an existing cluster.
+    unanswered: BTreeSet<PodId>,
     hello: Hello,
     heard: BTreeMap<PodId, DiskId>,
     formed: Option<Formed>,
@@ -36,9 +41,9 @@ impl Forming {
     #[must_use]
     pub fn new(hello: Hello, pods: BTreeSet<PodId>, refilled_after: Option<Duration>) -> Self {
         let heard = [(hello.pod, hello.disk)].into();
-        let unknown = BTreeSet::new();
+        let (unknown, unanswered) = Default::default();
         let mut forming =
-            Self { pods, unknown, hello, heard, formed: None, other_disk: None, refilled_after };
+            Self { pods, unknown, unanswered, hello, heard, formed: None, other_disk: None, refilled_after };
         forming.conclude();
         forming
     }
@@ -50,8 +55,22 @@ impl Forming {
         Self { unknown, ..self }
     }
 
+    /// Forms no cluster until each of `peers` has answered from an empty disk, or its address has proved vacant.
+    #[must_use]
+    pub fn after_asking(mut self, peers: impl Iterator<Item = PodId>) -> Self {
+        self.unanswered.extend(peers.filter(|pod| !self.pods.contains(pod)));
+        self.formed = None;
+        self.conclude();
+        self
+    }
+
+    /// Whether all founders have been heard, and no pod has told of an existing cluster.
+    fn has_founders(&self) -> bool {
+        self.other_disk.is_none() && self.heard.keys().eq(&self.pods)
+    }
+
     fn conclude(&mut self) {
-        if self.other_disk.is_none() && self.heard.keys().eq(&self.pods) {
+        if self.has_founders() && self.unanswered.is_empty() {
             self.formed = Some(Formed::new(self.heard.clone()));
         }
     }
@@ -64,16 +83,22 @@ impl Meeting for Forming {
         &self.hello
     }
     fn asks(&self, pod: PodId) -> bool {
-        !self.unknown.contains(&pod)
+        !self.unknown.contains(&pod) || self.has_founders() && self.unanswered.contains(&pod)
+    }
+    fn vacant(&mut self, pod: PodId) {
+        // Until the founders hear each other, the failure may be that of the network or of DNS.
+        if self.has_founders() && self.unanswered.remove(&pod) {
+            self.conclude();
+        }
     }
     fn learn(&mut self, theirs: &Hello) -> Result<(), Refusal> {
         self.hello.check(theirs)?;
         let Some(formed) = &theirs.formed else {
-            if !self.pods.contains(&theirs.pod) {
-                // Only the founding pods' disks make up the cluster id. Ignore this peer, which waits to be added later.
-                return Ok(());
+            // Only the founding pods' disks make up the cluster id. Any other peer waits to be added later.
+            if self.pods.contains(&theirs.pod) {
+                self.heard.insert(theirs.pod, theirs.disk);
             }
-            self.heard.insert(theirs.pod, theirs.disk);
+            self.unanswered.remove(&theirs.pod);
             self.conclude();
             return Ok(());
         };
@@ -107,6 +132,12 @@ impl Meeting for Forming {
         if !self.pods.contains(&pod) && self.other_disk.is_none() {
             let more = pod.0 + 1;
             return format!("{pod} is not wanted yet: `kassa scale {more}` lets it in");
+        }
+        if let Some(silent) = self.unanswered.first().filter(|_| self.has_founders()) {
+            return format!(
+                "the cluster has not formed yet: waiting for {silent}, which may belong to an existing cluster; if there is \
+                 none, start that pod or take it out of `peers`"
+            );
         }
         let Some(known) = self.other_disk else {
             let missing = self.pods.iter().filter(|pod| !self.heard.contains_key(pod));
@@ -218,6 +249,30 @@ mod tests {
         assert_eq!(asked(&newcomer), [true, true, false, false]);
         newcomer.learn(&Hello { formed: Some(vector), ..hello(0, 10) }).unwrap();
         assert_eq!(asked(&newcomer), [true, true, true, false]);
+    }
+
+    #[test]
+    fn founders_that_return_empty_form_no_second_cluster() {
+        let (listed, by_pattern) = (PodId(3), PodId(4));
+        let mut founder = forming(0, 20).sparing([by_pattern].into()).after_asking((1..5).map(PodId));
+        founder.vacant(by_pattern);
+        assert!(!founder.asks(by_pattern));
+        for pod in [1, 2, listed.0] {
+            founder.learn(&hello(pod, 20 + u128::from(pod))).unwrap();
+        }
+        assert!(founder.found().is_none() && founder.asks(by_pattern));
+        expect!["the cluster has not formed yet: waiting for p4, which may belong to an existing cluster; if there is none, start that pod or take it out of `peers`"]
+            .assert_eq(&founder.waits_for());
+
+        let mut first_start = founder.clone();
+        first_start.vacant(by_pattern);
+        assert!(first_start.found().is_some());
+
+        let mut old = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
+        old.replaced.insert(by_pattern, Replacement { disk: DiskId(14), count: 1 });
+        founder.learn(&Hello { formed: Some(old), ..hello(4, 14) }).unwrap_err();
+        founder.vacant(by_pattern);
+        assert_eq!(founder.found(), None);
     }
 
     #[test]

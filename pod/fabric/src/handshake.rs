@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 /// The connect time-out for one IP address. It is short, because a peer may have moved, and its old address never answers. It
 /// is still longer than any round trip on earth.
-const CONNECT_MAX: Duration = Duration::from_millis(500);
+pub(crate) const CONNECT_MAX: Duration = Duration::from_millis(500);
 
 /// Why a link could not be made, or has ended.
 #[derive(Debug, thiserror::Error)]

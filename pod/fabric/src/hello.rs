@@ -10,7 +10,7 @@ use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 /// The largest handshake frame. It has room for a [`Hello`] that describes a hundred disks and all settings.
@@ -19,6 +19,9 @@ pub const HELLO_BYTES_MAX: usize = 128 << 10;
 /// The key in [`Terms`] for the cluster level that the sender's disk requires. A kassa that supports only level 1 does not
 /// know this key, and so refuses the sender. Later releases compare the value with the highest level that they support.
 const LEVEL: &str = "level";
+/// The key in [`Terms`] for the voters of the cluster group, as the sender knows them. Only a cluster with zones uses this
+/// key, so no kassa below level 4 gets it. Pods need not agree on the value.
+const VOTERS: &str = "voters";
 
 /// The named values on which all pods of a cluster must agree: settings, versions, and the set of pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -158,6 +161,24 @@ impl Terms {
         self.0.get(LEVEL).map_or(Level::FIRST, |value| Level(number(value).unwrap_or(u8::MAX)))
     }
 
+    /// Names the voters of the cluster group, or none.
+    #[must_use]
+    pub fn with_voters(mut self, voters: &[PodId]) -> Self {
+        let numbers: Vec<String> = voters.iter().map(|pod| pod.0.to_string()).collect();
+        if numbers.is_empty() {
+            self.0.remove(VOTERS);
+        } else {
+            self.0.insert(VOTERS.to_owned(), numbers.join(" "));
+        }
+        self
+    }
+
+    /// The voters that the sender names. A value that cannot be parsed names none.
+    pub(crate) fn voters(&self) -> BTreeSet<PodId> {
+        let parse = |value: &String| value.split(' ').map(|number| number.parse().ok().map(PodId)).collect();
+        self.0.get(VOTERS).and_then(parse).unwrap_or_default()
+    }
+
     /// Checks that a peer's settings (`theirs`) equal these, and that this build supports the peer's cluster level.
     ///
     /// # Errors
@@ -169,7 +190,8 @@ impl Terms {
         let value = |terms: &Self, name: &str| {
             terms.0.get(name).map_or_else(|| "unknown".to_owned(), |value| shortened(value))
         };
-        let differs = |name: &&String| *name != LEVEL && self.0.get(*name) != theirs.0.get(*name);
+        let differs =
+            |name: &&String| *name != LEVEL && *name != VOTERS && self.0.get(*name) != theirs.0.get(*name);
         match self.0.keys().chain(theirs.0.keys()).find(differs) {
             Some(name) => Err(Refusal::Terms {
                 name: shortened(name),

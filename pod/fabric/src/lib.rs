@@ -428,6 +428,12 @@ impl Links {
         *terms = std::mem::take(terms).at(level);
     }
 
+    /// Names the cluster group's voters in future hellos, for the roll calls of starting peers.
+    pub fn name_voters(&self, voters: &[PodId]) {
+        let terms = &mut self.common.hello.lock().terms;
+        *terms = std::mem::take(terms).with_voters(voters);
+    }
+
     /// Sends `messages` to `peer` in order, without waiting. They travel in one frame, or in several if they are too large for
     /// one. They are lost if the link is down.
     pub fn send<M: Serialize>(&mut self, peer: PodId, messages: &[M]) {

@@ -1,7 +1,7 @@
 //! A *meeting* is the exchange of hellos (handshake messages) before a starting pod has links. The pod dials all peers and
 //! answers their dials, until it has learned its cluster's id, or whether its disk is up to date.
 
-use super::handshake::{self, Dialed, LinkError};
+use super::handshake::{self, CONNECT_MAX, Dialed, LinkError};
 use super::handshake_limit::{HandshakeLimit, Permit};
 use super::hello::{Hello, Refusal, Reply};
 use super::log_throttle::LogThrottle;
@@ -9,6 +9,7 @@ use super::tls::Tls;
 use super::{Network, Timing};
 use kassa_protocols::ids::PodId;
 use parking_lot::Mutex;
+use std::io::ErrorKind;
 use std::mem::discriminant;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -31,10 +32,13 @@ pub trait Meeting: Send + 'static {
     /// How this pod introduces itself.
     fn hello(&self) -> &Hello;
 
-    /// Whether this peer should be dialed yet.
+    /// Whether this peer should be dialed now.
     fn asks(&self, _pod: PodId) -> bool {
         true
     }
+
+    /// Called when no process runs at a peer's address: the host refuses the connection, or its name is not resolved.
+    fn vacant(&mut self, _pod: PodId) {}
 
     /// Learns from a peer's hello.
     ///
@@ -147,15 +151,21 @@ impl<M: Meeting> Shared<M> {
 
 /// Dials one peer and exchanges hellos with it, again and again. [`meet`] aborts this task once the pod has heard enough.
 async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
-    while !shared.meeting.lock().asks(peer) {
-        sleep(shared.timing.dial_max).await;
-    }
     let mut wait = shared.timing.dial_min;
     loop {
+        while !shared.meeting.lock().asks(peer) {
+            sleep(shared.timing.dial_max).await;
+        }
         let (hello, within) = (shared.meeting.lock().hello().clone(), shared.timing.handshake);
+        // Connecting has a shorter time-out of its own, so this one ends only a slow look-up of the name.
+        let connected = timeout(within + CONNECT_MAX, handshake::connect(&address, None)).await;
+        let connected = connected.unwrap_or_else(|_| Err(ErrorKind::NotFound.into()));
+        if connected.as_ref().is_err_and(|error| !may_be_cut_off(error.kind())) {
+            shared.meeting.lock().vacant(peer);
+            shared.report_progress();
+        }
         let dialed = timeout(within, async {
-            let stream = handshake::connect(&address, None).await?;
-            handshake::introduce(stream, peer, &hello, shared.tls.as_deref()).await
+            handshake::introduce(connected?, peer, &hello, shared.tls.as_deref()).await
         });
         let error = match dialed.await.unwrap_or(Err(LinkError::Silent(within))) {
             Ok(Dialed { theirs, .. }) => match shared.learn(&theirs) {
@@ -177,6 +187,12 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
         sleep(shared.timing.jittered(wait)).await;
         wait = (wait * 2).min(shared.timing.dial_max);
     }
+}
+
+/// Whether a pod may run at an address to which a connection fails with this error.
+const fn may_be_cut_off(error: ErrorKind) -> bool {
+    use ErrorKind::{HostUnreachable, NetworkDown, NetworkUnreachable, PermissionDenied, TimedOut};
+    matches!(error, TimedOut | HostUnreachable | NetworkUnreachable | NetworkDown | PermissionDenied)
 }
 
 /// Answers the hello of a peer that has dialed this pod.

@@ -1,15 +1,14 @@
 //! The roll call: a starting pod asks its peers whether its disk still has everything that it once acknowledged. This
 //! detects a disk that was put back from an old copy.
 //!
-//! A pod cannot insist on hearing all peers, since some may have left the cluster for good. But with N replicas per shard,
-//! the N lowest-numbered pods never leave, so hearing a majority of those is enough to start. The pod still waits briefly
-//! for the remaining peers, because they may be the only ones that know of the disk's latest writes.
+//! [`Attendance`] says which peers are enough to start. The pod still waits briefly for the remaining peers, because they may
+//! be the only ones that know of the disk's latest writes.
 
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
 use super::meeting::Meeting;
 use kassa_contract::level::Level;
-use kassa_protocols::collect::CollectTree;
+use kassa_protocols::attendance::Attendance;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
@@ -40,10 +39,7 @@ pub struct Heard {
 #[derive(Clone, Debug)]
 pub struct RollCall {
     hello: Hello,
-    /// The other pods, and whether each has been heard.
-    heard: BTreeMap<PodId, bool>,
-    /// The pods with numbers below this value never leave the cluster.
-    stay: usize,
+    attendance: Attendance,
     began: Instant,
     refused: Option<(Refusal, Instant)>,
     /// The peers that were found to run on an old copy of their disk, each with the message for the operator.
@@ -54,12 +50,11 @@ pub struct RollCall {
 impl RollCall {
     #[must_use]
     pub fn new(hello: Hello, others: impl Iterator<Item = PodId>, stay: usize) -> Self {
-        let heard = others.map(|peer| (peer, false)).collect_tree();
+        let attendance = Attendance::new(hello.pod, hello.terms.voters(), others.collect(), stay);
         let level = hello.terms.level();
         Self {
             hello,
-            heard,
-            stay,
+            attendance,
             began: Instant::now(),
             refused: None,
             others_refused: BTreeMap::new(),
@@ -68,9 +63,8 @@ impl RollCall {
     }
 
     fn is_complete(&self, waited: Duration) -> bool {
-        let stay = || self.heard.iter().filter(|(pod, _)| usize::from(pod.0) < self.stay);
-        let is_majority = stay().filter(|(_, heard)| **heard).count() >= stay().count().div_ceil(2);
-        self.heard.values().all(|heard| *heard) || (is_majority && waited >= WAITS_FOR_ALL)
+        self.attendance.missing().next().is_none()
+            || (self.attendance.has_majority() && waited >= WAITS_FOR_ALL)
     }
 }
 
@@ -99,9 +93,7 @@ impl Meeting for RollCall {
             pod != me && pod != theirs.pod && formed.is_some_and(|formed| formed.disk_of(pod) == Some(disk))
         };
         self.hello.timelines.learn(&theirs.timelines, is_known);
-        if let Some(heard) = self.heard.get_mut(&theirs.pod) {
-            *heard = true;
-        }
+        self.attendance.hear(theirs.pod, theirs.terms.voters(), theirs.takes_part);
         Ok(())
     }
 
@@ -130,8 +122,7 @@ impl Meeting for RollCall {
     }
 
     fn waits_for(&self) -> String {
-        let missing = self.heard.iter().filter(|(_, heard)| !**heard);
-        let missing: Vec<String> = missing.map(|(pod, _)| pod.to_string()).collect();
+        let missing: Vec<String> = self.attendance.missing().map(|pod| pod.to_string()).collect();
         format!("this pod asks a majority whether its disk is up to date: waiting for {}", missing.join(", "))
     }
 }
@@ -155,20 +146,40 @@ mod tests {
         assert_eq!(heard.formed.expect("it has formed").disk_of(PodId(1)), Some(new));
     }
 
+    /// Pods 0 to 2 are gone, and pod 3 starts. Its disk names the voters 0, 3 and 4.
+    #[test]
+    fn a_majority_of_the_voters_will_do_unless_only_the_own_disk_names_them() {
+        let naming = |pod, voters: [u8; 3], takes_part| {
+            let hello = hello(pod, 1, 0);
+            Hello { terms: hello.terms.with_voters(&voters.map(PodId)), formed: None, takes_part, ..hello }
+        };
+        let may_start = |peer: Hello| {
+            let others = [0, 1, 2, 4].into_iter().map(PodId);
+            let mut roll_call = RollCall::new(naming(3, [0, 3, 4], false), others, 3);
+            roll_call.learn(&peer).expect("pods may differ about the voters");
+            roll_call.is_complete(WAITS_FOR_ALL)
+        };
+        assert!(may_start(naming(4, [0, 3, 4], true)));
+        assert!(may_start(naming(4, [0, 3, 4], false)), "all surviving pods start at once");
+        assert!(may_start(naming(5, [0, 3, 5], true)), "pod 5 has joined meanwhile");
+        assert!(!may_start(naming(5, [0, 3, 5], false)), "pod 5 may have an old copy of its disk");
+        assert!(!may_start(naming(5, [0, 3, 4], true)), "pod 5 is no voter");
+        assert!(!may_start(naming(4, [0, 1, 3], true)), "pod 4 has left");
+    }
+
     /// The roll call waits a while for all pods. If pod 0's disk was rolled back, pod 3 may be the only pod that knows of
     /// the lost writes.
     #[test]
     fn whoever_may_know_more_is_waited_for() {
-        let mut roll_call = RollCall::new(hello(0, 1, 0), [1, 2, 3].into_iter().map(PodId), 3);
-        roll_call.heard.insert(PodId(3), true);
-        assert!(!roll_call.is_complete(WAITS_FOR_ALL), "pod 3 may have left long ago");
-        roll_call.heard.insert(PodId(3), false);
-        roll_call.learn(&hello(1, 1, 0)).expect("the same cluster");
-        assert!(!roll_call.is_complete(Duration::ZERO));
-        assert!(roll_call.is_complete(WAITS_FOR_ALL), "pods 2 and 3 may be dead");
-        roll_call.heard.insert(PodId(2), true);
-        assert!(!roll_call.is_complete(Duration::ZERO));
-        roll_call.heard.insert(PodId(3), true);
-        assert!(roll_call.is_complete(Duration::ZERO));
+        let having_heard = |pods: &[u8]| {
+            let mut roll_call = RollCall::new(hello(0, 1, 0), [1, 2, 3].into_iter().map(PodId), 3);
+            pods.iter().for_each(|&pod| roll_call.attendance.hear(PodId(pod), [].into(), true));
+            roll_call
+        };
+        assert!(!having_heard(&[3]).is_complete(WAITS_FOR_ALL), "pod 3 may have left long ago");
+        assert!(!having_heard(&[1]).is_complete(Duration::ZERO));
+        assert!(having_heard(&[1]).is_complete(WAITS_FOR_ALL), "pods 2 and 3 may be dead");
+        assert!(!having_heard(&[1, 2]).is_complete(Duration::ZERO));
+        assert!(having_heard(&[1, 2, 3]).is_complete(Duration::ZERO));
     }
 }

@@ -2,6 +2,7 @@
 
 use super::clock::Clock;
 use super::stores::Stores;
+use kassa_contract::zone::Zone;
 use kassa_node::Node;
 use kassa_protocols::ids::{PodId, Replacement};
 use kassa_protocols::tables::Disk;
@@ -79,6 +80,17 @@ impl Recovered {
     #[must_use]
     pub fn peers(&self) -> Vec<PodId> {
         self.node.peers()
+    }
+
+    /// The cluster group's members, according to the data on this pod's disk. Empty in a cluster without zones.
+    #[must_use]
+    pub fn voters_by_zone(&self) -> Vec<PodId> {
+        self.node.voters_by_zone()
+    }
+
+    /// Sets the zone in which this pod runs.
+    pub fn set_zone(&mut self, zone: Option<Zone>) {
+        self.node.set_zone(zone);
     }
 
     /// Adds this start to the history of this pod's disk, merges the histories `heard` from the peers, and returns the result.

@@ -119,6 +119,7 @@ pub fn recover(
         seed: u64::from(pod.0) << 32 | now.0,
     };
     let mut node = Node::new(config, &disk.handle(), now);
+    node.set_zone(scenario.zone(pod.0.into()));
     for no in node.status().shards.iter().filter(|it| it.module == "payment").map(|it| it.shard) {
         let has = |module| disk.handle().get(Shard::new(module, no), kassa_node::META).is_some();
         assert!(has(Module::Order) || !has(Module::Payment), "{pod} has payments without their orders");

@@ -59,7 +59,7 @@ tests_of() {
     outbox) "$(program models)" outbox ;;
     books) until_failure "$(program kassa_books)" ;;
     store | filter | compaction) until_failure "$(program kassa_storage)" "$1::" ;;
-    frame | decisions | level) while read -r unit; do "$unit" "$1::" </dev/null || return; done < <(program 'kassa_[a-z]*') ;;
+    frame | decisions | disks | level) while read -r unit; do "$unit" "$1::" </dev/null || return; done < <(program 'kassa_[a-z]*') ;;
     growth | outage) LONG=1 until_failure "$sim" "$1::" ;;
     *) until_failure "$sim" "$1::" ;;
   esac
@@ -83,6 +83,7 @@ while read -r name where bound; do
   case $where in
     sim) config=commit=reserve,commerce=off ;;
     commerce) config=commerce=on ;;
+    zoned) config=zones=3,pods=5 ;;
     blocking) config=commit=blocking ;;
   esac
   if [ -n "$config" ]; then

@@ -24,6 +24,10 @@ pub struct Counts {
     /// Disks that were lost. `replaced_disks` counts the new disks that joined.
     pub lost_disks: u32,
     pub replaced_disks: u32,
+    /// Zones whose disks were all destroyed.
+    pub lost_zones: u64,
+    /// Runs that ended with a sale while a zone was down.
+    pub sales_without_a_zone: u64,
     /// Events that were read from the feed, and audits that passed.
     pub feed_events: u64,
     pub audits: u64,

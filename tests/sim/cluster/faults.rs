@@ -1,5 +1,7 @@
 //! The kinds of faults, and their schedule, which is drawn from the seed before the run.
 
+mod zones;
+
 use crate::net::{Delay, Pair};
 use crate::pod::CrashPoint;
 use crate::scenario::{Scenario, Trouble};
@@ -70,6 +72,10 @@ pub enum Kind {
     LostDisk {
         pod: usize,
     },
+    /// All disks in the pod's zone are lost, as soon as every shard can bear that. The pods start again in other zones.
+    LostZone {
+        pod: usize,
+    },
     /// The disk is copied while the pod runs. When the fault ends the pod dies, and the copy is put in the disk's place.
     OldDisk {
         pod: usize,
@@ -117,7 +123,7 @@ impl Weather {
             from_us: fault.at_us,
             to_us: fault.at_us + fault.for_us + AFTERMATH_US + refill_us(fault.kind),
             // A lost disk may have had the only copy of some cart edits, so the strict checks stay off.
-            for_good: matches!(fault.kind, Kind::Rot { .. } | Kind::LostDisk { .. }),
+            for_good: matches!(fault.kind, Kind::Rot { .. } | Kind::LostDisk { .. } | Kind::LostZone { .. }),
         }));
         Self { storms }
     }
@@ -140,7 +146,7 @@ impl Weather {
 }
 
 const fn refill_us(kind: Kind) -> u64 {
-    if matches!(kind, Kind::LostDisk { .. }) { REFILL_US } else { 0 }
+    if matches!(kind, Kind::LostDisk { .. } | Kind::LostZone { .. }) { REFILL_US } else { 0 }
 }
 
 pub fn schedule(scenario: &Scenario, rng: &mut ChaCha8Rng) -> Vec<Fault> {
@@ -164,6 +170,7 @@ pub fn schedule(scenario: &Scenario, rng: &mut ChaCha8Rng) -> Vec<Fault> {
     if !rotten {
         faults.extend(sizes(scenario, rng.clone()));
     }
+    faults.extend(zones::schedule(scenario, &faults, rng.clone()));
     let stalls = stalls(scenario, &faults, rng.clone());
     faults.extend(stalls);
     faults.sort_by_key(|fault| fault.at_us);
@@ -266,7 +273,7 @@ fn kind(scenario: &Scenario, rotten: &mut bool, rng: &mut ChaCha8Rng) -> Kind {
         }
         88..93 => Kind::SlowDisk { pod, times: rng.random_range(10..200) },
         93..97 => Kind::FailDisk { pod },
-        _ if !*rotten && scenario.bears_a_loss() => {
+        _ if !*rotten && scenario.bears_a_loss() && scenario.zones.is_empty() => {
             // Only one disk may rot, because its pod never returns. A second could cost a shard its majority.
             *rotten = true;
             Kind::Rot { pod }

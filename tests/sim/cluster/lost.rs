@@ -33,6 +33,11 @@ impl World {
         if too_many || self.pods[pod].state == State::Dead || self.pods[pod].is_lost() {
             return;
         }
+        self.destroy_disk(pod, down_us);
+    }
+
+    /// Like [`Self::lose_disk`], whatever the other pods have lost.
+    pub fn destroy_disk(&mut self, pod: usize, down_us: u64) {
         self.say(|| format!("p{pod} loses its disk"));
         self.kill(pod, true, down_us);
         self.counts.lost_disks += 1;

@@ -304,6 +304,10 @@ impl Pod {
         self.node.as_ref().map(Node::status)
     }
 
+    pub fn voters_by_zone(&self) -> Vec<PodId> {
+        self.node.as_ref().map(Node::voters_by_zone).unwrap_or_default()
+    }
+
     pub fn level(&self) -> Option<Level> {
         self.node.as_ref().map(Node::level)
     }

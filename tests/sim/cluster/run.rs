@@ -7,6 +7,7 @@ use crate::pod::State;
 use crate::scenario::Scenario;
 use crate::setting::Setting;
 use crate::world::World;
+use crate::zones;
 use kassa_histories::books;
 use kassa_histories::findings::Report;
 use rand::SeedableRng;
@@ -38,6 +39,7 @@ pub fn run(seed: u64, setting: &Setting, talks: bool) -> Result<Ran, String> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut scenario = Scenario::of(&mut rng);
     setting.apply(&mut scenario);
+    zones::draw(&mut scenario, setting.zones, rng.clone());
     if talks {
         eprintln!("{scenario:#?}");
     }
@@ -83,17 +85,18 @@ pub fn lead(world: &mut World) -> Result<Ran, String> {
             return Err(format!("last reads without an end:\n  {}", world.clients.stuck().join("\n  ")));
         }
     }
-    let report = books::check(&world.clients.workload.shop, world.counts.faults);
+    let mut report = books::check(&world.clients.workload.shop, world.counts.faults);
     if !report.wrong.is_empty() {
         let wrong: Vec<String> = report.wrong.into_iter().map(|wrong| wrong.text).collect();
         return Err(wrong.join("\n  "));
     }
     let virtual_us = world.now_us;
-    world.check_ledger()?;
+    world.check_ledger(&mut report)?;
     let settled = world.pods.iter().filter_map(|pod| pod.status()).map(|status| status.reads_settled);
     world.counts.reads_settled = settled.sum();
     let is_raised = |status: Status| status.level > world.scenario.founding_level;
     world.counts.is_upgraded = world.pods.iter().filter_map(|pod| pod.status()).any(is_raised);
+    world.check_without_a_zone()?;
     Ok(Ran { counts: world.counts, report, virtual_us })
 }
 
@@ -112,6 +115,7 @@ impl World {
     fn open(&self) -> Option<Vec<String>> {
         let mut open = self.moves();
         open.extend(self.unraised());
+        open.extend(self.unspread());
         for pod in &self.pods {
             let id = pod.id;
             match pod.state {

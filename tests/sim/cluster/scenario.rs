@@ -5,6 +5,7 @@ use crate::net::Delay;
 use crate::setting::commit;
 use crate::wall::WrongClocks;
 use kassa_contract::level::Level;
+use kassa_contract::zone::Zone;
 use kassa_histories::workload::Plan;
 pub use kassa_node::config::Commit;
 use kassa_shop::order::EDITS_MAX;
@@ -48,6 +49,8 @@ pub struct Scenario {
     pub pods: usize,
     /// The number of pods that found the cluster. The others join when it is scaled up.
     pub formed: usize,
+    /// The zone in which each pod starts. Empty for a cluster without zones.
+    pub zones: Vec<Option<u8>>,
     pub founding_level: Level,
     /// When an operator begins to give all pods the new build and to raise the level. Until then pods run either build.
     pub upgrade_from_us: Option<u64>,
@@ -75,7 +78,7 @@ pub struct Scenario {
     pub has_readers: bool,
     /// Whether clients also use `/v1`, once there is a ledger.
     pub uses_v1: bool,
-    /// Whether clients that use `/v1` also use the writes of cluster level 3, once the cluster has that level.
+    /// Whether clients that use `/v1` also use the writes of cluster levels 3 and 4, once the cluster has them.
     pub uses_commerce: bool,
     /// Whether all clients send at the same moment to the same pod, instead of independently.
     pub bursts: bool,
@@ -113,6 +116,11 @@ pub struct Scenario {
     pub backlog_bytes_max: Option<usize>,
 }
 
+/// Draws `other` in one seed of six.
+fn pick(rng: &mut ChaCha8Rng, usual: Replication, other: Replication) -> Replication {
+    if rng.random_ratio(1, 6) { other } else { usual }
+}
+
 impl Scenario {
     /// Whether the cluster survives a lost disk. That needs at least three replicas. It also rules out the
     /// blocking commit, whose participants would wait for ever for the decisions on the lost disk.
@@ -137,6 +145,15 @@ impl Scenario {
         self.copies.min(self.pods)
     }
 
+    pub fn zone(&self, pod: usize) -> Option<Zone> {
+        self.zones.get(pod)?.map(|zone| format!("z{zone}").parse().expect("a name"))
+    }
+
+    /// Whether two pods fail together.
+    pub fn share_zone(&self, one: usize, other: usize) -> bool {
+        one == other || self.zones[one].is_some() && self.zones[one] == self.zones[other]
+    }
+
     /// Whether the cluster keeps working if a pod is gone for good and is never replaced.
     pub fn bears_a_loss(&self) -> bool {
         self.may_lose_disks() && !self.write_all
@@ -148,6 +165,7 @@ impl Scenario {
         Self {
             pods: 3,
             formed: 3,
+            zones: Vec::new(),
             founding_level: Level::HIGHEST,
             upgrade_from_us: None,
             payment_pods: 3,
@@ -190,7 +208,6 @@ impl Scenario {
 
     pub fn of(rng: &mut ChaCha8Rng) -> Self {
         let pods = if rng.random_ratio(1, 5) { 5 } else { 3 };
-        let pick = |rng: &mut ChaCha8Rng, usual, other| if rng.random_ratio(1, 6) { other } else { usual };
         let delay = match rng.random_range(0..6) {
             0 => Delay { base_us: 5_000, jitter_us: 20_000 },
             1 => Delay { base_us: 100, jitter_us: 20_000 },
@@ -210,6 +227,7 @@ impl Scenario {
         let mut drawn = Self {
             pods,
             formed,
+            zones: Vec::new(),
             founding_level: Level::HIGHEST,
             upgrade_from_us: None,
             payment_pods,

@@ -106,6 +106,8 @@ struct Totals {
     quieted: u64,
     reads_settled: u64,
     replaced_disks: u64,
+    lost_zones: u64,
+    sales_without_a_zone: u64,
     upgrades: u64,
     feed_events: u64,
     audits: u64,
@@ -130,6 +132,8 @@ impl Totals {
         self.quieted += ran.counts.quieted;
         self.reads_settled += ran.counts.reads_settled;
         self.replaced_disks += u64::from(ran.counts.replaced_disks);
+        self.lost_zones += ran.counts.lost_zones;
+        self.sales_without_a_zone += ran.counts.sales_without_a_zone;
         self.upgrades += u64::from(ran.counts.is_upgraded);
         self.feed_events += ran.counts.feed_events;
         self.audits += ran.counts.audits;
@@ -145,7 +149,7 @@ impl Totals {
         println!(
             "{} seeds, {} s of virtual time: {} operations, {} checkouts answered, {} effects of /v1 ({} expiries), {} refusals, {} repeats, \
              {} faults, {} crashes with several rounds unsynced, {} frames, {} copies of shards, {} followers gone quiet, {} reads settled by a quorum, \
-             {} disks replaced, {} levels raised, {} events of the feed, {} audits, {} restores, {} trims, {} events with trace {:016x}; {} histories checked \
+             {} disks replaced, {} zones destroyed, {} sales without a zone, {} levels raised, {} events of the feed, {} audits, {} restores, {} trims, {} events with trace {:016x}; {} histories checked \
              ({} undecided), {} sums; slowest seed {} took {} ms",
             self.seeds,
             self.virtual_us / 1_000_000,
@@ -162,6 +166,8 @@ impl Totals {
             self.quieted,
             self.reads_settled,
             self.replaced_disks,
+            self.lost_zones,
+            self.sales_without_a_zone,
             self.upgrades,
             self.feed_events,
             self.audits,
@@ -176,7 +182,7 @@ impl Totals {
             self.slowest.0
         );
         if !self.checked.commerce.is_empty() {
-            println!("of cluster level 3: {:?}", self.checked.commerce);
+            println!("of cluster levels 3 and 4: {:?}", self.checked.commerce);
         }
     }
 
@@ -197,15 +203,19 @@ impl Totals {
         }
         assert!(self.checked.sums > self.seeds || !setting.has_sums(), "hardly a sum");
         if setting.has_commerce() {
-            assert!(!self.checked.commerce.is_empty(), "no seed reaches cluster level 3");
+            assert!(self.checked.commerce.contains_key("shipment"), "no seed reaches cluster level 3");
             for (name, count) in &self.checked.commerce {
-                // Few seeds have an open hold at the moment of an upgrade from level 2.
-                let seeds_for_one = if *name == "change_of_older_hold" { 500 } else { 30 };
+                // Few seeds have an open hold, a shipment or a refund at the moment of an upgrade.
+                let is_rare = matches!(*name, "change_of_older_hold" | "correction_across_upgrade");
+                let seeds_for_one = if is_rare { 500 } else { 30 };
                 assert!(*count >= self.seeds / seeds_for_one, "hardly a {name}");
             }
         }
         if setting.replaces_disks() {
             assert!(self.replaced_disks * 40 > self.seeds, "hardly a lost disk");
+        }
+        if setting.is_free() {
+            assert!(self.lost_zones.min(self.sales_without_a_zone) >= self.seeds / 250, "hardly a lost zone");
         }
         if setting.has_ledger() {
             assert!(self.checked.effects > self.seeds * 10, "hardly a write of /v1");

@@ -8,7 +8,7 @@ use std::fmt;
 
 /// The tested configurations. They cover each kind of replication and commit, modules on only some of the
 /// pods, and clusters too small to survive the loss of a pod.
-pub const MATRIX: [&str; 22] = [
+pub const MATRIX: [&str; 24] = [
     "payment=paxos,stock=quorum",
     "payment=paxos,stock=paxos",
     "payment=paxos,stock=write-all",
@@ -31,6 +31,8 @@ pub const MATRIX: [&str; 22] = [
     "commit=blocking,pods=1",
     "leaders=gathered",
     "leaders=gathered,pods=5,formed=3",
+    "zones=3,pods=6",
+    "zones=3,pods=7,formed=3",
 ];
 
 /// The value of `CONFIG` that selects every configuration of [`MATRIX`].
@@ -63,6 +65,7 @@ pub struct Setting {
     commerce: Option<bool>,
     pods: Option<usize>,
     formed: Option<usize>,
+    pub zones: Option<u8>,
     payment_pods: Option<usize>,
     stock_pods: Option<usize>,
 }
@@ -95,6 +98,7 @@ impl Setting {
                 ("size", "changes") => setting.size_changes = true,
                 ("commerce", "on" | "off") => setting.commerce = Some(value == "on"),
                 ("pods", _) => setting.pods = Some(number()),
+                ("zones", _) => setting.zones = Some(value.parse().expect("CONFIG: a number of zones")),
                 ("formed", _) => setting.formed = Some(number()),
                 ("payment-pods", _) => setting.payment_pods = Some(number()),
                 ("stock-pods", _) => setting.stock_pods = Some(number()),

@@ -129,9 +129,15 @@ impl World {
         };
         for (module, here) in [("payment", 0..*payment_pods), ("stock", pods - stock_pods..*pods)] {
             let count = |status: &Status| status.shards.iter().filter(|it| it.module == module).count();
-            let held = statuses.iter().filter(|status| here.contains(&status.pod)).map(count);
-            if held.clone().max() > held.clone().min().map(|least| least + 1) {
-                open.push(format!("{module} shards are spread as {:?}", held.collect::<Vec<_>>()));
+            // Zones of different sizes have different loads.
+            let mut by_zone: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+            for status in statuses.iter().filter(|status| here.contains(&status.pod)) {
+                by_zone.entry(&status.zones.own).or_default().push(count(status));
+            }
+            for held in by_zone.values() {
+                if held.iter().max().copied() > held.iter().min().map(|least| least + 1) {
+                    open.push(format!("{module} shards are spread as {held:?}"));
+                }
             }
             let others = statuses.iter().filter(|status| !here.contains(&status.pod) && count(status) > 0);
             open.extend(others.map(|status| format!("p{} still has {module}", status.pod)));

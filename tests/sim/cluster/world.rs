@@ -33,6 +33,8 @@ const BROKEN_LINK_US: u64 = 1_000;
 const SILENT_LINK_US: u64 = 1_500_000;
 /// How often the simulator checks whether a background write that hangs can end.
 const HANGING_WRITE_US: u64 = 5_000;
+/// How often the simulator checks whether the cluster can bear the loss of a zone that is due.
+const LOSE_ZONE_AGAIN_US: u64 = 70_000;
 
 pub enum Event {
     /// The pod begins a round of its event loop.
@@ -465,6 +467,12 @@ impl World {
             Kind::Kill { pod, power } => self.kill(pod, power, for_us),
             Kind::Stop { pod } => self.stop(pod, for_us),
             Kind::LostDisk { pod } => self.lose_disk(pod, for_us),
+            Kind::LostZone { pod } => {
+                if !self.lose_zone(pod, for_us) {
+                    self.counts.faults -= 1;
+                    return self.at(self.now_us + LOSE_ZONE_AGAIN_US, Event::Fault(index));
+                }
+            }
             Kind::Rot { pod } => {
                 self.pods[pod].disk.rot();
                 self.clients.workload.shop.disk_lost = true;
@@ -523,6 +531,7 @@ impl World {
             | Kind::Pause { .. }
             | Kind::Reset { .. }
             | Kind::LostDisk { .. }
+            | Kind::LostZone { .. }
             | Kind::Scale(_)
             | Kind::Rot { .. } => {}
         }

@@ -9,7 +9,8 @@
 //!   are connected to.
 //! - Every shard must have a majority of connected, complete replicas without the pod. Otherwise the old disk may be needed to
 //!   bring the shard back.
-//! - Disks are replaced one at a time. The next replacement waits until the previous disk has been refilled.
+//! - Disks are replaced one at a time. The next replacement waits until the previous disk has been refilled. Only the disks
+//!   of one zone are refilled together.
 //!
 //! Time only decides when a replacement is proposed. The cluster group's log decides the result, as for `kassa replace`.
 
@@ -18,6 +19,7 @@ use crate::health::Pace;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_contract::status::WaitingStatus;
+use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::{Span, Time};
@@ -47,6 +49,8 @@ struct Facts<'a> {
     leads: bool,
     /// This pod, and all pods that have a link with this pod or with one of its peers.
     connected: BTreeSet<PodId>,
+    /// The cluster group's members. While pods are lost, they may be unable to become those that the plan wants.
+    voters: Vec<PodId>,
     disks: &'a Disks,
     plan: &'a Plan,
 }
@@ -86,7 +90,8 @@ impl DiskRegistry {
         waiting.retain(|&pod, _| plan.holds(pod));
         let linked = plan.pods().into_iter().filter(|&pod| out.is_up(pod));
         let connected = linked.chain(pace.linked_to_others(now)).collect_tree();
-        let facts = Facts { leads: shards.leads_cluster(), connected, disks: &shards.cluster().disks, plan };
+        let (leads, voters) = (shards.leads_cluster(), shards.voters());
+        let facts = Facts { leads, connected, voters, disks: &shards.cluster().disks, plan };
         if let Some((pod, new)) = self.lost.judge(now, &waiting, &facts).or(newcomer) {
             let old = self.of(pod).unwrap_or(DiskId::NONE);
             shards.submit_to_cluster(Command::Replace { pod, old, new });
@@ -136,11 +141,20 @@ fn held_up(pod: PodId, facts: &Facts<'_>) -> Option<String> {
     if facts.connected.contains(&pod) {
         return Some("that one is connected: two pods were started with this number".to_owned());
     }
-    let refilled = facts.disks.replaced().iter().find(|(other, disk)| **other != pod && !disk.whole);
-    if let Some((other, _)) = refilled {
+    let is_refilled =
+        |other| other != pod && facts.disks.replaced().get(&other).is_some_and(|disk| !disk.whole);
+    let may_overlap = |other| {
+        facts.plan.share_zone(pod, other)
+            && facts.plan.lacks(pod, |it| !is_refilled(it)).is_none()
+            && !breaks::is("zone-refilled-in-turn")
+    };
+    if let Some(other) =
+        facts.disks.replaced().keys().find(|&&other| is_refilled(other) && !may_overlap(other))
+    {
         return Some(format!("pod {} is refilled first", other.0));
     }
-    let away = facts.plan.lacks(pod, |other| facts.connected.contains(&other))?;
+    let counts = |other| facts.connected.contains(&other) && !is_refilled(other);
+    let away = facts.plan.lacks_with_voters(pod, &facts.voters, counts)?;
     let away: Vec<String> = away.iter().map(|pod| pod.0.to_string()).collect();
     Some(match away.as_slice() {
         [] => "there are too few replicas for a majority without it".to_owned(),
@@ -208,7 +222,8 @@ mod tests {
                 it.waited = Span(it.waited.0 + SECOND.0);
             }
             let (leads, connected) = (self.leads, self.connected.clone());
-            let facts = Facts { leads, connected, disks: &self.disks, plan: &self.plan };
+            let voters = self.plan.cluster_voters();
+            let facts = Facts { leads, connected, voters, disks: &self.disks, plan: &self.plan };
             self.lost.judge(self.now, &self.waiting, &facts).map(|(pod, _)| pod)
         }
 
@@ -284,6 +299,22 @@ mod tests {
         watch.says(&expect![[r#"pod 4 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because pod 1 is refilled first"#]]);
         watch.with_disks(|disks, _, view| disks.whole(view, PodId(1), DiskId(101)));
         assert_eq!(watch.refills(), Some((1, 4)));
+    }
+
+    #[test]
+    fn the_disks_of_one_zone_are_refilled_together_if_majorities_remain() {
+        let refill_beside_pod_1 = |pod: u8| {
+            let mut watch = five();
+            let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+            for pod in [1, pod] {
+                watch.plan.set_zone(&mut view, PodId(pod), Some(&"a".parse().unwrap()));
+            }
+            watch.disks.replace(&mut view, &watch.plan, PodId(1), DiskId(1), DiskId(101)).expect("lost");
+            watch.lose(pod);
+            watch.refills()
+        };
+        assert_eq!(refill_beside_pod_1(4), Some((60, 4)));
+        assert_eq!(refill_beside_pod_1(0), None, "pods 0 and 1 have two of a shard's three replicas");
     }
 
     #[test]

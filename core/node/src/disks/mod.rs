@@ -86,6 +86,12 @@ impl DiskRegistry {
         self.count(self.me) > self.joined_as.map_or(0, |own| own.count)
     }
 
+    /// Whether this pod's disk needs no refill, by what the cluster group has `agreed` on.
+    pub fn is_whole(&self, agreed: &Disks) -> bool {
+        let known = agreed.replaced().get(&self.me);
+        self.joined_as.is_none_or(|own| known.is_some_and(|disk| disk.replacement == own && disk.whole))
+    }
+
     /// Records the replacements that the cluster group has `agreed` on. Returns the pods that have a new disk.
     pub fn follow(&mut self, agreed: &Disks) -> Vec<PodId> {
         let agreed = agreed.replaced().iter().map(|(&pod, agreed)| (pod, agreed.replacement));
@@ -108,8 +114,8 @@ impl DiskRegistry {
         self.pods(plan).into_iter().filter(|&pod| pod != self.me && is_here(pod)).collect()
     }
 
-    /// The pods that hold the cluster group. Its voters are the lowest-numbered pods that stay in the cluster. All other pods are
-    /// learners. That includes removed pods, which learn from the group's log that they may stop.
+    /// The pods that hold the cluster group. The plan names the voters, and all other pods are learners. That includes removed
+    /// pods, which learn from the group's log that they may stop.
     pub fn cluster_holding(&self, plan: &Plan) -> Holding {
         let held = self.pods(plan).into_iter().map(|pod| (pod, self.count(pod))).collect_tree();
         Holding { wanted: plan.cluster_voters(), held, is_placed: true, plan: 0 }

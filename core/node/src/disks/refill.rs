@@ -8,6 +8,7 @@ use crate::io::{RoundBuffer, Routes};
 use crate::shards::Shards;
 use bytes::Bytes;
 use kassa_contract::status::{DiskStatus, Refill};
+use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
@@ -51,7 +52,13 @@ impl Refills {
                 let replica = group.replica();
                 // Count a membership only once it is applied, since an entry that is merely accepted may never be chosen.
                 let is_certain = !replica.is_member() || replica.durable().members.contains(replica.member());
-                is_certain && !group.is_learning() && replica.lacks().is_some()
+                // A cluster group with enough other members does not miss this pod, and may be unable to add it while one of them
+                // is lost too.
+                let members = replica.durable().members;
+                let has_others = !members.has_pod(self.me) && members.len() >= group.holding().wanted.len();
+                let can_join_later =
+                    *shard == Shard::CLUSTER && has_others && !breaks::is("refill-awaits-vote");
+                is_certain && (!group.is_learning() || can_join_later) && replica.lacks().is_some()
             })
         };
         let all: BTreeSet<Shard> = shards.list().into_iter().chain(degraded.iter().copied()).collect_tree();

@@ -4,7 +4,7 @@ use crate::io::{Counts, Effects};
 use bytes::Bytes;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
-use kassa_protocols::members::Members;
+use kassa_protocols::members::{Members, Presence};
 use kassa_protocols::paxos::{self, Replica};
 use kassa_protocols::tables::{Change, Difference, State};
 use kassa_protocols::time::Time;
@@ -73,8 +73,28 @@ pub trait Replicated: Snapshots {
         let replica = Some(self.replica()).filter(|replica| replica.is_leading())?;
         let keeps_up = |member: Member| replica.keeps_up(now, member.pod) || breaks::is("joins-behind");
         let may_join = |member| keeps_up(member) && (is_ready(member) || breaks::is("joins-without-orders"));
-        let presence = |member: Member| replica.presence(now, member.pod);
-        replica.members().towards(&self.holding().members(), replica.member(), presence, may_join)
+        // A pod that answers from a new disk does not make its lost disk present.
+        let is_lost = |member: Member| member.disk < replica.member_of(member.pod).disk;
+        let presence =
+            |member| if is_lost(member) { Presence::Away } else { replica.presence(now, member.pod) };
+        let next =
+            replica.members().towards(&self.holding().members(), replica.member(), presence, may_join)?;
+        // Keep an unwanted member while the wanted ones lack a majority, as they may after the loss of a zone.
+        let present = next.iter().filter(|&member| presence(member) != Presence::Away).count();
+        (present >= next.majority() || breaks::is("majority-removed")).then_some(next)
+    }
+
+    /// Whether this pod leads a shard that it is to leave, and a member that stays could take over now.
+    fn is_about_to_hand_over(&self, now: Time) -> bool {
+        let (replica, wanted) = (self.replica(), &self.holding().wanted);
+        let can_lead =
+            |&pod: &PodId| replica.members().contains(replica.member_of(pod)) && replica.keeps_up(now, pod);
+        !wanted.contains(&replica.member().pod) && wanted.iter().any(can_lead)
+    }
+
+    /// Whether this pod leads, and has yet to remove a member.
+    fn has_extra_member(&self) -> bool {
+        self.is_leading() && self.replica().members().len() > self.holding().wanted.len()
     }
 
     /// Whether this pod is meant to become a voting member of the shard, and is not one yet.

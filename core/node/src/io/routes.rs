@@ -64,7 +64,7 @@ impl Routes {
         let of_module = match shard.module {
             Module::Stock => &mut self.stock,
             Module::Payment | Module::Order => &mut self.payment,
-            Module::Cluster => return,
+            Module::Cluster => return self.cluster.clone_from(&holding.wanted),
         };
         of_module[usize::from(shard.no.0)] = pods;
         if holding.is_placed {

@@ -8,11 +8,14 @@
 //! carts. Then it reports that it has left, and clears its tables. A new disk gets its shards in the same way.
 
 use crate::disks::DiskRegistry;
+use crate::group::Replicated;
 use crate::health::Pace;
 use crate::io::message::Message;
 use crate::io::{RoundBuffer, Routes};
 use crate::shards::Shards;
 use crate::wal::{Wal, with_carts};
+use kassa_contract::level::Level;
+use kassa_contract::zone::Zone;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::Shard;
 use kassa_protocols::time::{Span, Time};
@@ -40,6 +43,11 @@ pub struct Reconciler {
     reported: (u64, Time),
     /// The version of the plan that this pod's shards follow.
     followed: u64,
+    /// The zone in this pod's configuration.
+    zone: Option<Zone>,
+    /// Whether the cluster has zones, and a shard that this pod leads has a member to remove. The shard may not survive the loss
+    /// of a zone until then, so the removal is tried in every round.
+    hurries: bool,
 }
 
 /// The parts of a pod that change when replicas come and go.
@@ -56,6 +64,14 @@ impl Reconciler {
         Self { resize_aim, next_at: now, planned: (0, now), reported: (0, now), ..Self::default() }
     }
 
+    pub const fn zone(&self) -> Option<&Zone> {
+        self.zone.as_ref()
+    }
+
+    pub fn set_zone(&mut self, zone: Option<Zone>) {
+        self.zone = zone;
+    }
+
     /// Records the version of the plan, which says which pods hold which shard. Returns whether the plan has changed since the
     /// last call.
     pub fn follow(&mut self, now: Time, plan: &Plan) -> bool {
@@ -67,7 +83,7 @@ impl Reconciler {
     }
 
     pub fn tick(&mut self, now: Time, pod: &mut Replicas, pace: &Pace) {
-        if now < self.next_at {
+        if now < self.next_at && !self.hurries {
             return;
         }
         self.next_at = now + if pod.shards.plan().is_moving(|_| true) { EVERY_MOVING } else { EVERY };
@@ -76,7 +92,8 @@ impl Reconciler {
         }
         pod.begin_missing(now);
         pod.shards.change_members(now, pod.out);
-        self.report_moves(now, pod);
+        self.hurries = pod.shards.plan().has_zones() && pod.shards.groups().any(Replicated::has_extra_member);
+        self.report(now, pod);
         pod.shards.take_effects(pod.out);
     }
 
@@ -103,8 +120,9 @@ impl Reconciler {
         next.map(|(shard, wanted)| Command::Place { shard, wanted })
     }
 
-    /// Tells the cluster group which shards have the members that they should have, and which replicas here are no longer needed.
-    fn report_moves(&mut self, now: Time, pod: &mut Replicas) {
+    /// Tells the cluster group which shards have the members that they should have, which replicas here are no longer needed, and
+    /// in which zone this pod is.
+    fn report(&mut self, now: Time, pod: &mut Replicas) {
         let (version, at) = self.reported;
         let is_due = version != self.followed || now.since(at) >= EVERY;
         let Some(leader) = pod.routes.leader(Shard::CLUSTER).filter(|_| is_due) else { return };
@@ -118,10 +136,22 @@ impl Reconciler {
             member: group.replica().member(),
             plan: group.holding().plan,
         });
-        for command in placed.chain(left) {
+        for command in placed.chain(left).chain(self.zone_report(pod)) {
             self.reported = (self.followed, now);
             pod.out.send_or_relay(leader, Message::report(command));
         }
+    }
+
+    /// The report of this pod's zone, if the cluster group needs one.
+    ///
+    /// A pod that is being refilled keeps the zone of its lost disk for now. Its new zone could make it a voter beside a pod that
+    /// is still lost, and each of the two would then wait for the other's refill.
+    fn zone_report(&self, pod: &Replicas) -> Option<Command> {
+        let (me, cluster) = (pod.routes.me(), pod.shards.cluster());
+        let is_due = cluster.plan.needs_report(me, self.zone())
+            && (pod.shards.level() >= Level::ZONES || breaks::is("zone-before-its-level"))
+            && (pod.disks.is_whole(&cluster.disks) || breaks::is("zone-before-refill"));
+        is_due.then(|| Command::Zone { pod: me, zone: self.zone.clone() })
     }
 }
 
@@ -173,7 +203,9 @@ impl Replicas<'_> {
                 dropped.push(shard);
             }
         }
-        self.shards.hold(now, Shard::CLUSTER, self.disks.cluster_holding(self.shards.plan()));
+        let cluster = self.disks.cluster_holding(self.shards.plan());
+        self.routes.hold(Shard::CLUSTER, &cluster);
+        self.shards.hold(now, Shard::CLUSTER, cluster);
         self.begin_missing(now);
         dropped
     }

@@ -64,6 +64,12 @@ impl Node {
         self.disks.peers(self.shards.plan(), &self.out)
     }
 
+    /// The cluster group's members, as far as this pod knows. Empty in a cluster without zones.
+    #[must_use]
+    pub fn voters_by_zone(&self) -> Vec<PodId> {
+        if self.shards.plan().has_zones() { self.shards.voters() } else { Vec::new() }
+    }
+
     #[must_use]
     pub const fn replaced_disks(&self) -> &BTreeMap<PodId, Replacement> {
         self.disks.replaced()
@@ -172,6 +178,7 @@ impl Node {
             plan: PlanStatus { left_to_move, deciding, shards: self.config.shards, ..plan.status() },
             level: self.level(),
             backup_ms: self.shards.cluster().backup.map(|time| time.0),
+            zones: plan.zone_status(self.reconciler.zone().cloned(), &self.voters_by_zone()),
             ..self.shards.status(self.router.routes())
         }
     }

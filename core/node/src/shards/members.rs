@@ -114,14 +114,18 @@ impl Shards {
 
     /// In each shard that this pod leads, takes the next step towards the members that the plan wants.
     pub fn change_members(&mut self, now: Time, out: &RoundBuffer) {
+        // From a join until the removal that follows, one zone may have half of the members. A leader cannot remove itself, so it
+        // leaves the join to its successor.
+        let has_zones = self.plan().has_zones() && !breaks::is("leaving-leader-adds");
+        let may_add = |group: &dyn Replicated| !(has_zones && group.is_about_to_hand_over(now));
         for group in self.groups_mut().filter(|group| group.shard().module != Module::Payment) {
-            if let Some(next) = group.next_members(now, &|_| true) {
+            if let Some(next) = group.next_members(now, &|_| may_add(group)) {
                 group.step(&|replica| _ = replica.change(now, next));
             }
         }
         let fetching = self.payment.values().filter(|payment| payment.carts.replica.fetches()).count();
         for payment in self.payment.values_mut() {
-            payment.change_members(now, fetching);
+            payment.change_members(now, fetching, may_add(payment.service.group()));
             payment.share_members(now, out);
         }
         let fetched = self.payment.values_mut().map(|payment| &mut payment.carts.fetched);

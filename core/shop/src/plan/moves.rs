@@ -1,12 +1,15 @@
 //! Which shard moves next, and where: a pure function of the plan.
 
+mod loads;
+
 use super::{Holding, Plan};
+use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Shard};
-use std::cmp::Reverse;
+use loads::{Loads, swap};
 use std::collections::BTreeMap;
 
-/// The most shards that move at a time, including moves that wait for a pod that is down.
+/// The most shards that move at a time. Without zones, that includes moves that wait for a pod that is down.
 const MOVES_MAX: usize = 4;
 /// Limits how fast a module catches up when a resize of the cluster is behind schedule: the number of its shards that
 /// move at once is at most the number of pods divided by this value.
@@ -19,17 +22,34 @@ impl Plan {
         shards.filter(move |(_, holding)| holding.is_moving(&is_up))
     }
 
+    /// The moving shards that count towards the limits on moves. With zones, a move that waits for a pod does not count,
+    /// since a lost zone could otherwise hold up all other moves.
+    fn under_way(&self, is_up: impl Fn(PodId) -> bool) -> BTreeMap<Shard, &Holding> {
+        let goes_on = |it: &Holding| {
+            let staying = it.wanted.iter().copied().filter(|&pod| Some(pod) != it.newest());
+            it.newest().is_some_and(&is_up) && can_replace(staying, it.spare().all(&is_up), &is_up)
+        };
+        let counts = |it: &Holding| !self.avoids_waiting() || it.is_placed || goes_on(it);
+        self.moving(&is_up).filter(|(_, holding)| counts(holding)).collect_tree()
+    }
+
+    /// Whether the plan works around pods that are down. It does with zones, where many pods may be gone at once.
+    fn avoids_waiting(&self) -> bool {
+        self.has_zones() && !breaks::is("moves-wait-for-zone")
+    }
+
     /// Whether any shard moves.
     pub fn is_moving(&self, is_up: impl Fn(PodId) -> bool) -> bool {
         self.moving(is_up).next().is_some()
     }
 
     /// The number of remaining moves, including those in progress. Each pod that the cluster's new size calls for, but
-    /// that has not joined yet, counts as one move.
+    /// that has not joined or reported its zone yet, counts as one move.
     pub fn left_to_move(&self, is_up: impl Fn(PodId) -> bool) -> u16 {
         let here = &self.pods_by_module();
         let newest = self.wanted_pods().last().map_or(0, |pod| pod.0 + 1);
         let mut left = usize::from(self.size.pods - newest) + self.moving(&is_up).count();
+        left += self.wanted_pods().into_iter().filter(|&pod| self.awaits_zone(pod)).count();
         let moving = self.moving(&is_up).collect_tree();
         let then = |shard: Shard, it: &Holding| {
             let other = self.redirected(here, &moving, shard, it, &is_up);
@@ -37,7 +57,7 @@ impl Plan {
         };
         let shards = self.shards.iter().map(|(&shard, it)| (shard, then(shard, it)));
         let (shards, pods) = (shards.collect_tree(), self.pods.clone());
-        let mut ahead = Self { shards, pods, size: self.size, ..Self::default() };
+        let mut ahead = Self { shards, pods, size: self.size, zones: self.zones.clone(), ..Self::default() };
         while let Some((shard, wanted)) = ahead.next_move(|_| true) {
             left += 1;
             ahead.shards.insert(shard, Holding::first(wanted));
@@ -49,10 +69,9 @@ impl Plan {
     pub(super) fn surplus(&self) -> BTreeMap<Module, usize> {
         let none = BTreeMap::new();
         let surplus = |(module, pods): (Module, Vec<PodId>)| {
-            let held = Loads::new(self, &none, module, &pods).held;
-            let share = held.values().sum::<usize>().div_ceil(pods.len().max(1));
-            let kept = |pod| if pods.contains(pod) { share } else { 0 };
-            (module, held.iter().map(|(pod, held)| held.saturating_sub(kept(pod))).sum())
+            let loads = Loads::new(self, &none, module, &pods);
+            let can_be_even = !self.has_zones() || breaks::is("impossible-moves-paced");
+            (module, if can_be_even { loads.above_even_share() } else { loads.possible_moves() })
         };
         self.pods_by_module().into_iter().map(surplus).filter(|(_, surplus)| *surplus > 0).collect_tree()
     }
@@ -61,20 +80,22 @@ impl Plan {
     ///
     /// In order of priority:
     /// 1. Redirect a stuck move, which waits for a pod that may be gone for good.
-    /// 2. Empty the leaving pods, the highest-numbered first, so that it can stop early.
-    /// 3. Move shards from the fullest pod to the emptiest.
-    /// 4. Balance the leaders, which moves no data.
+    /// 2. Empty the leaving pods, the highest-numbered first, so that it can stop early. With zones, those that are down
+    ///    come first.
+    /// 3. Move a replica to a zone that has fewer of the shard's other replicas.
+    /// 4. Move shards from the fullest pod to the emptiest, but to no zone that has more of the shard's other replicas.
+    /// 5. Balance the leaders, which moves no data.
     #[must_use]
     pub fn next_move(&self, is_up: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
         if let Some(stuck) = self.stuck_move(&is_up) {
             return Some(stuck);
         }
         let here = &self.pods_by_module();
-        let moving: BTreeMap<Shard, &Holding> = self.moving(&is_up).collect_tree();
+        let moving = self.under_way(&is_up);
         if moving.len() >= MOVES_MAX {
             return None;
         }
-        here.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&is_up))
+        here.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&is_up, |_| true))
     }
 
     /// The next move that may start while other moves are in progress. A module moves one shard at a time, or several
@@ -95,7 +116,7 @@ impl Plan {
         if self.stuck_move(&may_take).is_some() {
             return None;
         }
-        let moving: BTreeMap<Shard, &Holding> = self.moving(is_up).collect_tree();
+        let moving = self.under_way(is_up);
         let moves_max =
             |module| if late.contains(&module) { (self.pods().len() / PODS_PER_MOVE).max(1) } else { 1 };
         let mut free = self.pods_by_module();
@@ -108,8 +129,8 @@ impl Plan {
                 .iter()
                 .min()
                 .filter(|_| gathered && loads.settled().all(|(_, wanted)| wanted.len() == pods.len()));
-            let to_lowest = lowest.and_then(|&lowest| loads.next(|pod| pod == lowest && may_take(pod)));
-            to_lowest.or_else(|| loads.next(&may_take))
+            let to_lowest = lowest.and_then(|&lowest| loads.next(&may_take, |pod| pod == lowest));
+            to_lowest.or_else(|| loads.next(&may_take, |_| true))
         })
     }
 
@@ -134,12 +155,15 @@ impl Plan {
         is_up: impl Fn(PodId) -> bool,
     ) -> Option<Vec<PodId>> {
         let pods = here.get(&shard.module)?;
-        let newest = holding.held.iter().max_by_key(|(_, replica)| **replica).map(|(&pod, _)| pod);
+        let newest = holding.newest();
         // Normally a move waits for a destination that is down. Choose another destination if the shard also lacks a
         // replica because a different pod has lost its disk. The destination may have lost its disk too. It could then
         // rejoin only once the shard is repaired, while the repair waits for the destination.
-        let is_urgent =
-            |pod| !self.degraded.contains(&(pod, shard)) && self.degraded.iter().any(|it| it.1 == shard);
+        let is_degraded = self.degraded.iter().any(|it| it.1 == shard);
+        // The same goes for a shard that moves away from a leaving pod that is down. Both pods may be in a lost zone.
+        let holds_up_forget =
+            self.avoids_waiting() && holding.spare().any(|pod| !self.is_wanted(pod) && !is_up(pod));
+        let is_urgent = |pod| !self.degraded.contains(&(pod, shard)) && (is_degraded || holds_up_forget);
         let is_gone = |pod: PodId| {
             if pods.contains(&pod) {
                 Some(pod) == newest && !is_up(pod) && is_urgent(pod)
@@ -150,118 +174,21 @@ impl Plan {
         let gone = holding.wanted.iter().copied().find(|&pod| !holding.is_placed && is_gone(pod))?;
         let spare = holding.spare().filter(|pod| is_up(*pod)).min_by_key(|pod| (!pods.contains(pod), *pod));
         let of_module = || Loads::new(self, moving, shard.module, pods);
-        let instead = spare.or_else(|| of_module().emptiest(&holding.wanted, is_up))?;
+        let instead = spare.or_else(|| of_module().successor(&holding.wanted, gone, is_up))?;
         Some(swap(&holding.wanted, gone, instead))
     }
 }
 
-/// Returns `wanted` with `from` replaced by `to`.
-fn swap(wanted: &[PodId], from: PodId, to: PodId) -> Vec<PodId> {
-    wanted.iter().map(|&pod| if pod == from { to } else { pod }).collect()
-}
-
-/// The shards of one module and the pods that may hold them.
-struct Loads<'a> {
-    plan: &'a Plan,
-    moving: &'a BTreeMap<Shard, &'a Holding>,
-    module: Module,
-    pods: &'a [PodId],
-    /// The number of the module's shards that each pod is to hold, and to lead.
-    held: BTreeMap<PodId, usize>,
-    led: BTreeMap<PodId, usize>,
-}
-
-impl<'a> Loads<'a> {
-    fn new(
-        plan: &'a Plan,
-        moving: &'a BTreeMap<Shard, &'a Holding>,
-        module: Module,
-        pods: &'a [PodId],
-    ) -> Self {
-        let (mut held, mut led) = (BTreeMap::new(), BTreeMap::new());
-        for (_, Holding { wanted, .. }) in plan.shards.iter().filter(|(shard, _)| shard.module == module) {
-            wanted.iter().for_each(|&pod| *held.entry(pod).or_default() += 1);
-            wanted.first().into_iter().for_each(|&pod| *led.entry(pod).or_default() += 1);
-        }
-        Self { plan, moving, module, pods, held, led }
-    }
-
-    fn settled(&self) -> impl Iterator<Item = (Shard, &Vec<PodId>)> {
-        let of_module = self.plan.shards.iter().filter(|(shard, _)| shard.module == self.module);
-        of_module
-            .filter(|(shard, _)| !self.moving.contains_key(shard))
-            .map(|(shard, holding)| (*shard, &holding.wanted))
-    }
-    fn held(&self, pod: PodId) -> usize {
-        self.held.get(&pod).copied().unwrap_or_default()
-    }
-    fn led(&self, pod: PodId) -> usize {
-        self.led.get(&pod).copied().unwrap_or_default()
-    }
-
-    /// The pod with the fewest shards, among those that pass `is_free` and are not in `wanted`.
-    fn emptiest(&self, wanted: &[PodId], is_free: impl Fn(PodId) -> bool) -> Option<PodId> {
-        let others = self.pods.iter().copied().filter(|pod| !wanted.contains(pod) && is_free(*pod));
-        others.min_by_key(|&pod| (self.held(pod), pod))
-    }
-
-    /// Whether a shard of the module is on its way to the pod.
-    fn receives(&self, pod: PodId) -> bool {
-        let is_newest = |it: &Holding| it.held.values().max() == it.held.get(&pod);
-        self.moving
-            .iter()
-            .any(|(shard, it)| shard.module == self.module && it.wanted.contains(&pod) && is_newest(it))
-    }
-
-    /// The module's next move. A pod receives only one shard of a module at a time.
-    fn next(&self, may_take: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
-        let emptiest = |wanted: &[PodId]| self.emptiest(wanted, |pod| may_take(pod) && !self.receives(pod));
-        let away = self.settled().filter_map(|(shard, wanted)| {
-            let leaves = wanted.iter().copied().filter(|pod| !self.pods.contains(pod)).max()?;
-            let to = emptiest(wanted)?;
-            // Break ties by the load of the pods that keep the shard. A pod cannot take a second replica, so a shard
-            // that is already on the emptiest pods has few good destinations. Such a shard moves first.
-            let beside = wanted.iter().filter(|pod| self.pods.contains(pod)).map(|&pod| self.held(pod));
-            Some(((Reverse(leaves), self.held(to), beside.sum::<usize>()), shard, swap(wanted, leaves, to)))
-        });
-        if let Some((_, shard, wanted)) = away.min() {
-            return Some((shard, wanted));
-        }
-        if self.settled().any(|(_, wanted)| wanted.iter().any(|pod| !self.pods.contains(pod))) {
-            return None;
-        }
-        let moves = self.settled().filter_map(|(shard, wanted)| {
-            let fullest = wanted.iter().copied().max_by_key(|&pod| (self.held(pod), self.led(pod)))?;
-            let to = emptiest(wanted)?;
-            let evens = self.held(fullest).checked_sub(self.held(to) + 2)?;
-            Some((Reverse(evens), shard, swap(wanted, fullest, to)))
-        });
-        moves.min().map(|(_, shard, wanted)| (shard, wanted)).or_else(|| self.spread_leaders())
-    }
-
-    /// The next change of a shard's preferred leader that helps to spread leaders evenly. A breadth-first search finds
-    /// a chain of handovers from a busy pod to a pod that leads the fewest shards. It starts from all the least busy
-    /// pods at once, since some of them may have no chain to a busy pod.
-    fn spread_leaders(&self) -> Option<(Shard, Vec<PodId>)> {
-        let least = self.pods.iter().map(|&pod| self.led(pod)).min()?;
-        let mut reached: Vec<PodId> =
-            self.pods.iter().copied().filter(|&pod| self.led(pod) == least).collect();
-        let mut next = 0;
-        while let Some(&to) = reached.get(next) {
-            next += 1;
-            for (shard, wanted) in self.settled().filter(|(_, wanted)| wanted.contains(&to)) {
-                let from = wanted[0];
-                if self.led(from) > least + 1 {
-                    let others = wanted.iter().copied().filter(|pod| *pod != to);
-                    return Some((shard, std::iter::once(to).chain(others).collect()));
-                }
-                if !reached.contains(&from) {
-                    reached.push(from);
-                }
-            }
-        }
-        None
-    }
+/// Whether a shard's leader can replace one member while the members `staying` stay, by the rules of
+/// [`kassa_protocols::members::Members::towards`]. `is_replaced_up` says whether the member to be replaced runs.
+fn can_replace(
+    staying: impl Iterator<Item = PodId>,
+    is_replaced_up: bool,
+    is_up: impl Fn(PodId) -> bool,
+) -> bool {
+    let members = staying.map(is_up).chain([is_replaced_up]);
+    let (up, all) = members.fold((0, 0_usize), |(up, all), is_up| (up + usize::from(is_up), all + 1));
+    up == all || up > if is_replaced_up { all.div_ceil(2) } else { all / 2 }
 }
 
 #[cfg(test)]

@@ -85,13 +85,14 @@ impl Start {
                 .context("the pod's logs could not be read back")?
                 .map_err(|error| fail::refused(error.to_string()))?;
         failpoint::hit("start.recovered");
+        recovered.set_zone(config.zone.clone());
         let (replaced, is_replaced) = recovered.replaced();
         if is_replaced {
             let why = Refusal::Replaced { pod: hello.pod, disk: hello.disk };
             return Err(fail::refused(why.to_string()).into());
         }
         let hello = Hello {
-            terms: hello.terms.at(pod.identity.level),
+            terms: hello.terms.at(pod.identity.level).with_voters(&recovered.voters_by_zone()),
             formed: Some(Formed { replaced, ..formed }),
             timelines: recovered.timelines(),
             ..hello
@@ -117,7 +118,8 @@ impl Start {
     async fn form(&self, hello: &Hello, identity: &mut Identity) -> anyhow::Result<Formed> {
         let config = &self.config;
         let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config))
-            .sparing(config.further_peers.keys().copied().collect_tree());
+            .sparing(config.further_peers.keys().copied().collect_tree())
+            .after_asking(self.network.peers.keys().copied().filter(|_| config.zone.is_some()));
         let formed = meet(&self.fabric, forming, self.network.clone(), report(&self.handle)).await;
         identity.formed = Some(formed.clone());
         identity.persist(&config.data).map_err(identity_failure)?;

@@ -1,0 +1,144 @@
+//! Situations with zones that random runs rarely reach.
+
+use crate::adapter::{Message, Status};
+use crate::faults::{Fault, Kind};
+use crate::run::lead;
+use crate::scenario::{Commit, Replication, Scenario};
+use crate::setting::{cases, talks};
+use crate::steps::Steps;
+use crate::world::{World, pod_id};
+use kassa_contract::request::Op;
+use kassa_protocols::paxos;
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use std::cell::Cell;
+
+fn in_zones(zones: &[u8], formed: usize) -> Scenario {
+    Scenario {
+        pods: zones.len(),
+        zones: zones.iter().copied().map(Some).collect(),
+        formed,
+        payment_pods: formed,
+        stock_pods: formed,
+        commit: Commit::Reserve,
+        operations: 300,
+        think_us: 200_000,
+        faults_end_us: 8_000_000,
+        ..Scenario::steady(Replication::Paxos, Replication::Quorum)
+    }
+}
+
+/// A cluster under load that has grown from three pods, and has spread its shards over these zones.
+fn grown(zones: &[u8], seed: u64) -> World {
+    let size = pod_id(zones.len()).0;
+    let grows = Fault { at_us: 1_000_000, for_us: 0, kind: Kind::Scale(size.into()) };
+    let mut world =
+        World::with_faults(in_zones(zones, 3), vec![grows], ChaCha8Rng::seed_from_u64(seed), talks());
+    world.weather.settles_by(u64::MAX);
+    world.comes_to(|world| world.size.is_some());
+    world.done(0, Op::Scale(size.into())).expect("the fault may have asked a pod that does not run");
+    let has_grown = |world: &World| world.statuses().len() == zones.len() && world.moves().is_empty();
+    assert!(
+        world.comes_to(|world| has_grown(world) && world.unspread().is_empty()),
+        "{:?}",
+        world.unspread()
+    );
+    world
+}
+
+#[test]
+fn all_founders_are_refilled_in_other_zones() {
+    for seed in 0..cases(1, 20) {
+        let mut world = grown(&[0, 0, 0, 1, 2], seed);
+        assert!(world.lose_zone(0, 100_000));
+        assert!(world.passes_roll_call(3), "no pod can restart");
+        let ran = lead(&mut world).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
+        assert_eq!(ran.counts.replaced_disks, 5, "two pods have joined, and three were refilled");
+    }
+}
+
+/// The voters are pods 0, 3 and 4. Pod 1's new zone allows five voters, but none can be added while pod 0 is lost.
+#[test]
+fn a_refill_does_not_wait_for_another_pod_of_the_lost_zone() {
+    let mut world = grown(&[0, 0, 0, 1, 2], 0);
+    world.destroy_disk(0, super::FOR_GOOD_US);
+    world.destroy_disk(1, 0);
+    world.scenario.zones[1] = Some(1);
+    assert!(world.comes_to(|world| world.is_whole(1)), "pod 1 waits for pod 0");
+    lead(&mut world).unwrap();
+}
+
+/// The voters are pods 0, 1 and 3. After the scale-down, pod 2 is to vote instead of pod 3, but cannot while pod 1 is lost.
+#[test]
+fn a_lost_zone_is_refilled_after_a_scale_down() {
+    let mut world = grown(&[0, 1, 1, 2], 0);
+    world.destroy_disk(1, super::FOR_GOOD_US);
+    world.destroy_disk(2, 1_000_000);
+    world.size = Some(3.into());
+    world.done(0, Op::Scale(3.into())).expect("two of three voters run");
+    assert!(world.comes_to(|world| world.is_whole(2)), "pod 2 waits for pod 1");
+    lead(&mut world).unwrap();
+}
+
+/// Runs until the cluster group's leader, which must be one of `pods`, has no move left. `look` sees every round.
+fn settle(steps: &mut Steps, pods: &[usize], mut look: impl FnMut(&[Status])) {
+    let is_settled = (0..20_000).any(|_| {
+        steps.step();
+        let statuses: Vec<Status> = pods.iter().map(|&pod| steps.nodes[pod].status()).collect();
+        look(&statuses);
+        let has_voters = |it: &Status| it.plan.deciding.iter().all(|&pod| pod < it.plan.pods);
+        statuses.iter().any(|it| it.plan.left_to_move == Some(0) && has_voters(it))
+    });
+    assert!(is_settled, "the moves do not end");
+}
+
+fn settled(scenario: &Scenario) -> Steps {
+    let mut steps = Steps::of(scenario);
+    settle(&mut steps, &[0], |_| {});
+    steps
+}
+
+#[test]
+fn a_move_has_four_members_for_a_few_round_trips() {
+    let mut steps = settled(&Scenario { shards: 6, ..in_zones(&[0, 1, 2, 0, 1, 2], 6) });
+    steps.run(2_000);
+    // Most offers of leadership are lost, so that a new replica is ready before a leaving leader has handed over.
+    let offers = Cell::new(0);
+    steps.loses = Box::new(move |_, _, message| {
+        matches!(message, Message::Paxos { message: paxos::Message::Offer(_), .. })
+            && offers.replace(offers.get() + 1) % 3 < 2
+    });
+    steps.done(0, Op::Scale(3.into()));
+    let (mut rounds, mut longest) = (0, 0);
+    settle(&mut steps, &[0, 1, 2, 3, 4, 5], |statuses| {
+        let mut shards = statuses.iter().flat_map(|it| &it.shards);
+        rounds = if shards.any(|it| it.replicas.len() == 4) { rounds + 1 } else { 0 };
+        longest = longest.max(rounds);
+    });
+    assert!((1..=8).contains(&longest), "four members for {longest} rounds");
+}
+
+#[test]
+fn a_lost_zone_with_two_of_five_members_can_be_forgotten() {
+    let mut steps = settled(&Scenario { copies: 5, ..in_zones(&[0, 0, 0, 0, 1, 2, 2], 7) });
+    let has_both = |replicas: &[u8]| replicas.contains(&5) && replicas.contains(&6);
+    assert!(steps.nodes[5].status().shards.iter().all(|it| has_both(&it.replicas)));
+    steps.kill(5);
+    steps.kill(6);
+    steps.done(0, Op::Scale(5.into()));
+    settle(&mut steps, &[0], |_| {});
+    for pod in [5, 6] {
+        steps.done(0, Op::Forget(pod_id(pod)));
+    }
+}
+
+#[test]
+fn a_scale_down_onto_a_lost_zone_can_be_taken_back() {
+    let mut steps = settled(&in_zones(&[0, 0, 1, 1, 2], 5));
+    steps.kill(0);
+    steps.kill(1);
+    steps.run(1_000);
+    steps.done(2, Op::Scale(3.into()));
+    steps.run(1_000);
+    steps.done(2, Op::Scale(5.into()));
+}

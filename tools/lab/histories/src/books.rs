@@ -13,6 +13,7 @@ use super::sums;
 use super::v1::effects::{self, Effect, Timed};
 use super::v1::{coverage, units_at};
 use kassa_contract::items::split_account;
+use kassa_contract::level::Level;
 use kassa_contract::orders::OrderState;
 use kassa_contract::request::{Answer, ItemId, Op, Outcome, Refusal};
 use kassa_contract::v1::{Declined, V1Op};
@@ -71,7 +72,7 @@ fn check_answers(shop: &Shop, faults: u64) -> Report {
             &history(shop, None, "", touches, own),
         );
     }
-    let has_locations = shop.commerce_began_us().is_some();
+    let has_locations = shop.level_began_us(Level::COMMERCE).is_some();
     for (item, id) in shop.items.iter().map(|item| &item.id).enumerate() {
         for location in
             LOCATIONS.into_iter().filter(|it| it.is_empty() || has_locations && id.index().is_none())

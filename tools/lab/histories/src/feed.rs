@@ -7,6 +7,7 @@ use super::v1::{stock_adjustment, units_shown, wallet_currency};
 use kassa_contract::items::split_account;
 use kassa_contract::money::Money;
 use kassa_contract::money::parse_signed;
+use kassa_contract::orders::{Order, Payment};
 use kassa_contract::request::{Answer, Op, Outcome};
 use kassa_contract::v1::{Recount, V1Answer};
 use kassa_protocols::collect::CollectTree;
@@ -33,6 +34,8 @@ struct Entry {
     currency: Option<String>,
     currency_delta: Option<String>,
     currency_balance: Option<String>,
+    external_amount: Option<String>,
+    settled_amount: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -53,6 +56,39 @@ pub struct Summary {
     carts_paid: BTreeSet<String>,
     /// How many events each order of a customer has.
     orders: BTreeMap<String, u64>,
+    provider: ProviderRefunds,
+}
+
+/// The money that has gone back to a customer through the provider, without voided refunds. All currencies are added up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct ProviderRefunds {
+    /// What the shop's program is told to pay.
+    payable: i128,
+    /// What the provider has given back by itself.
+    settled: i128,
+}
+
+impl ProviderRefunds {
+    fn follow(&mut self, entry: &Entry) {
+        let [external, settled] = [&entry.external_amount, &entry.settled_amount]
+            .map(|text| text.as_deref().and_then(parse_signed).unwrap_or(0));
+        let (payable, settled) = match entry.kind.as_str() {
+            // A program that knows nothing of settled refunds pays all that the wallet did not get.
+            "order.refunded" | "order.credited" => (external + settled, 0),
+            "order.refund_settled" => (external, settled),
+            "order.refund_voided" => (-external, -settled),
+            _ => return,
+        };
+        self.payable += payable;
+        self.settled += settled;
+    }
+
+    fn add(&mut self, order: &Order) {
+        for refund in order.refunds.iter().filter(|it| it.voided.is_none()) {
+            let sum = if refund.settled { &mut self.settled } else { &mut self.payable };
+            *sum += refund.amount.to_units() - refund.wallet_part.to_units();
+        }
+    }
 }
 
 /// Accounts by the subject of their events.
@@ -102,6 +138,7 @@ impl Mirror {
         if data.currency.is_some() && account.follow_currency(&data).is_none() {
             self.wrong.push(wrong(&subject, &format!("does not continue a currency's balance: {data:?}")));
         }
+        account.provider.follow(&data);
         if data.kind.ends_with(".adjusted") {
             account.adjust(delta.unwrap_or_default());
         }
@@ -133,8 +170,8 @@ impl Mirror {
 }
 
 impl Summary {
-    const fn amounts(&self) -> (i128, u64, &BTreeMap<String, i128>) {
-        (self.balance, self.committed, &self.balances)
+    const fn amounts(&self) -> (i128, u64, &BTreeMap<String, i128>, ProviderRefunds) {
+        (self.balance, self.committed, &self.balances, self.provider)
     }
 
     /// Applies an entry in a named currency. `None` if its balance does not follow from its delta.
@@ -191,7 +228,7 @@ pub fn told(shop: &Shop) -> Summaries {
     accounts
 }
 
-/// Adds the final balances in named currencies, the units at each location, and the committed units.
+/// Adds the final balances in named currencies, the units at each location, the provider's refunds, and the committed units.
 fn add_final_accounts(shop: &Shop, accounts: &mut Summaries) {
     let mut orders = BTreeMap::new();
     for record in shop.history.iter().filter(|record| record.last) {
@@ -211,6 +248,9 @@ fn add_final_accounts(shop: &Shop, accounts: &mut Summaries) {
             }
             _ => {}
         }
+    }
+    for order in orders.values().filter(|order| order.payment == Some(Payment::External)) {
+        accounts.entry(format!("customers/{}", order.name.customer)).or_default().provider.add(order);
     }
     for (id, committed) in orders.values().flat_map(|order| order.committed_units()) {
         let account = accounts.entry(stock_subject(split_account(&id.0))).or_default();

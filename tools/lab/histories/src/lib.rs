@@ -16,7 +16,7 @@
 //! - [`linear`] searches for a sequential order that the [`models`] of a user and an item allow.
 //! - `sums` checks that no money and no units appeared or vanished.
 //! - [`feed`] checks that the ledger's events agree with the answers.
-//! - [`v1`] extends the checks to purchases, holds, shipments and refunds. Elsewhere, an "order" is mostly a
+//! - [`v1`] extends the checks to purchases, holds, shipments, refunds and corrections. Elsewhere, an "order" is mostly a
 //!   cart of the older routes.
 
 #![allow(clippy::wildcard_enum_match_arm, reason = "the books look for a few of many operations and answers")]

@@ -5,6 +5,7 @@
 //! checkout, an edit, a payment, a cancel, a removal, or a repeat with an old idempotency key.
 
 mod commerce;
+mod corrections;
 mod learn;
 mod v1;
 
@@ -79,6 +80,8 @@ pub struct Workload {
     is_v1_open: bool,
     /// Set once clients may use the writes of cluster level 3.
     commerce: Option<commerce::Commerce>,
+    /// Whether clients may use the writes of cluster level 4.
+    has_corrections: bool,
 }
 
 impl Workload {
@@ -99,6 +102,7 @@ impl Workload {
             is_closing: false,
             is_v1_open: false,
             commerce: None,
+            has_corrections: false,
         };
         workload.plan_reload();
         let items = plan.items.min(MADE_ITEMS_MAX);

@@ -13,6 +13,7 @@ use crate::crowd::{Ask, Caller};
 use crate::http::{Broken, Kept, Target};
 use crate::wire;
 use kassa_client::http::json_field;
+use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Op, Outcome};
 use kassa_histories::answers::edits;
 use kassa_histories::books;
@@ -80,8 +81,8 @@ pub struct Load {
     pub stops: Cell<bool>,
     /// The cluster has answered with a page of its feed, so it serves `/v1`.
     pub has_ledger: Cell<bool>,
-    /// The cluster has level 3, so clients may use its writes.
-    pub has_commerce: Cell<bool>,
+    /// The cluster level whose writes clients may use.
+    pub level: Cell<Level>,
     /// Clients and readers that are free.
     pub clients: Semaphore,
     readers: Semaphore,
@@ -111,7 +112,7 @@ impl Load {
             weather,
             stops: Cell::new(false),
             has_ledger: Cell::new(false),
-            has_commerce: Cell::new(false),
+            level: Cell::default(),
             clients: Semaphore::new(clients),
             readers: Semaphore::new(READERS),
             has_batch: Cell::new(false),
@@ -165,8 +166,11 @@ impl Load {
         if self.has_ledger.get() {
             let Scene { workload, rng } = &mut *scene.borrow_mut();
             workload.open_v1(rng);
-            if self.has_commerce.get() && rng.random_ratio(3, 4) {
+            if self.level.get() >= Level::COMMERCE && rng.random_ratio(3, 4) {
                 workload.open_commerce(rng);
+            }
+            if self.level.get() >= Level::CORRECTIONS {
+                workload.open_corrections(rng);
             }
         }
         let client = |slot| self.client(&scene, slot);

@@ -120,7 +120,7 @@ pub async fn run(args: &TortureArgs, prepare: Prepare) -> anyhow::Result<Report>
     let load = Rc::new(Load::new(seed, fronts, cluster.pods.clone(), clients, weather));
     tokio::task::spawn_local(Rc::clone(&load).run());
     tokio::task::spawn_local(watch(Rc::clone(&cluster), Rc::clone(&load)));
-    tokio::task::spawn_local(await_commerce(cluster.operators[0].clone(), Rc::clone(&load)));
+    tokio::task::spawn_local(follow_level(cluster.operators[0].clone(), Rc::clone(&load)));
     if scales {
         tokio::task::spawn_local(Rc::clone(&cluster).follow_size());
     }
@@ -136,12 +136,14 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Lets clients use the writes of cluster level 3, once the cluster has that level.
-async fn await_commerce(operators: Target, load: Rc<Load>) {
-    while !status::of(&operators).await.is_ok_and(|status| status.level >= Level::COMMERCE) {
+/// Lets clients use the writes of each cluster level, once the cluster has that level.
+async fn follow_level(operators: Target, load: Rc<Load>) {
+    while load.level.get() < Level::HIGHEST {
+        if let Ok(status) = status::of(&operators).await {
+            load.level.set(status.level);
+        }
         tokio::time::sleep(TICK).await;
     }
-    load.has_commerce.set(true);
 }
 
 /// Says that it is clear again once no fault is active and every pod is ready.

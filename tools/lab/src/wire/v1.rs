@@ -1,4 +1,4 @@
-//! The operations of `/v1` as HTTP. A request has a field of cluster level 3 only if it uses that field, so that a cluster of a
+//! The operations of `/v1` as HTTP. A request has a field of cluster level 3 or 4 only if it uses that field, so that a cluster of a
 //! lower level accepts all other requests.
 
 mod answers;
@@ -6,7 +6,9 @@ mod answers;
 pub(super) use answers::outcome;
 
 use kassa_contract::money::Money;
-use kassa_contract::orders::{LineName, Locator, OrderName, Purchase, RefundRequest, Terms};
+use kassa_contract::orders::{
+    Correction, CorrectionRequest, LineName, Locator, OrderName, Purchase, RefundRequest, Terms,
+};
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Op, WalletAdjustment};
 use serde_json::{Value, json};
 
@@ -48,9 +50,13 @@ pub(super) fn request(op: &V1Op) -> (&'static str, String, Option<Value>) {
         V1Op::Refund(order, it) => ("PUT", format!("{}/refunds/{}", path(order), it.id), of_refund(it)),
         V1Op::Ship(order, it) => {
             let lines = of_lines(&it.lines, |quantity| json!({"quantity": quantity}));
-            let body = json!({"lines": lines, "reference": it.reference});
+            let body = with(
+                json!({"lines": lines, "reference": it.reference}),
+                json!({"if_version": it.if_version}),
+            );
             ("PUT", format!("{}/shipments/{}", path(order), it.id), body)
         }
+        V1Op::Correct(order, it) => correction(&path(order), it),
         V1Op::Extend(order, until) => {
             let until =
                 jiff::Timestamp::from_millisecond(until.0.cast_signed()).expect("a time near an answer's");
@@ -58,6 +64,21 @@ pub(super) fn request(op: &V1Op) -> (&'static str, String, Option<Value>) {
         }
     };
     (method, format!("/v1/{path}"), Some(body).filter(|body| !body.is_null()))
+}
+
+fn correction(order: &str, asked: &CorrectionRequest) -> (&'static str, String, Value) {
+    let CorrectionRequest { id, correction, if_version, .. } = asked;
+    let void = |list, reason| {
+        let body = with(json!({"reason": reason}), json!({"if_version": if_version}));
+        ("POST", format!("{order}/{list}/{id}/void"), body)
+    };
+    match correction {
+        Correction::VoidRefund { reason } => void("refunds", reason),
+        Correction::VoidShipment { reason } => void("shipments", reason),
+        Correction::Track { reference } => {
+            ("PUT", format!("{order}/shipments/{id}/reference"), json!({"reference": reference}))
+        }
+    }
 }
 
 fn path(order: &Locator) -> String {
@@ -90,6 +111,7 @@ fn of_item(row: &ItemRow) -> Value {
         "price": (!row.keeps_price).then(|| row.price.to_string()),
         "prices": row.prices.is_some().then(|| prices.collect::<Value>()),
         "for_sale": row.for_sale,
+        "name": row.name,
         "locations": unless_default(&row.locations),
     });
     with(json!({}), fields)
@@ -143,6 +165,9 @@ fn of_refund(it: &RefundRequest) -> Value {
         "tax": text(it.tax),
         "unshipped": unless_default(&it.unshipped),
         "to": it.to_wallet.then_some("wallet"),
+        "settled": unless_default(&it.settled),
+        "reference": it.reference,
+        "if_version": it.if_version,
     });
     with(json!({"lines": lines, "amount": text(it.amount), "reason": it.reason}), fields)
 }

@@ -1,5 +1,7 @@
 //! Tests that wrong answers are found, both single ones and those that contradict others.
 
+mod corrections;
+
 use super::*;
 use crate::shop::{ItemInfo, Key, OrderInfo};
 use kassa_contract::money::Money;

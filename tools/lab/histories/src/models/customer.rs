@@ -30,16 +30,13 @@ impl User {
                 extended.order.expires_at = Some(until);
                 *hold = Arc::new(extended);
             }
-            Effect::Ship(asked, shown) => {
+            Effect::Ship(_, shown) | Effect::Refund(_, shown) | Effect::Correct(_, shown) => {
                 let order = after.placed.get_mut(&Ref::of(&shown.name))?;
-                *order = Arc::new(order.shipped(asked).ok()?);
-            }
-            Effect::Refund(asked, shown) => {
-                let order = after.placed.get_mut(&Ref::of(&shown.name))?;
-                let tax = shown.refunds.iter().find(|it| it.id == asked.id).map(|it| it.tax);
-                let (currency, (refunded, credit)) = (order.order.currency, order.refunded(asked, tax).ok()?);
-                *order = Arc::new(refunded);
-                after.adjust(currency, credit.to_units())?;
+                let (decided, delta) =
+                    seen.shop.with_repeats(seen.record).find_map(|op| order.decided(op, shown))?;
+                let currency = decided.order.currency;
+                *order = Arc::new(decided);
+                after.adjust(currency, delta)?;
             }
             Effect::AdjustWallet(delta, entry) => {
                 let currency = wallet_currency(seen.record.v1()?);
@@ -128,6 +125,10 @@ impl User {
                 // The model has no clock, and by a wrong clock any later end may be more than a week away.
                 (None, V1Op::Extend(_, until)) => {
                     placed.order.expires_at < Some(*until) && is_told(&Declined::HoldTooLong, record)
+                }
+                (None, V1Op::Correct(_, asked)) if lacks_credit(record) => {
+                    let balance = self.balance(placed.order.currency);
+                    matches!(placed.corrected(asked), Ok(Some((_, debit))) if balance < debit)
                 }
                 (None, _) => false,
             },

@@ -1,7 +1,7 @@
 //! The model of an item under `/v1`. A write is answered only after stock has applied it, so each effect
 //! reaches the item before its answer.
 //!
-//! Each location of an item is an *account* with a history of its own. A change of the item's prices,
+//! Each location of an item is an *account* with a history of its own. A change of the item's name, prices,
 //! locations or `for_sale` is in all of these histories, and a transfer is in two.
 
 pub use crate::v1::refused;
@@ -13,7 +13,10 @@ use crate::v1::{Place, stock_adjustment, units_at, units_shown};
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::Account;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Order, OrderState, Purchase, Ref, RefundRequest, Returned, Terms};
+use kassa_contract::orders::{
+    Correction, CorrectionRequest, Order, OrderState, Purchase, Ref, RefundRequest, Returned,
+    ShipmentRequest, Terms,
+};
 use kassa_contract::v1::{Adjusted, Declined, Recount, V1Answer, V1Op};
 use std::sync::Arc;
 
@@ -31,8 +34,10 @@ pub(crate) fn moved_at(shop: &Shop, timed: &Timed<'_>, item: usize, location: &s
         Effect::Place(it, _) => return (units_at(it, place) > 0).then(|| shop.units_to_reserve(it, place)),
         Effect::EndHold(hold, ..) | Effect::Replace { hold, .. } => units_at(hold, place),
         Effect::Refund(asked, order) => refunded(asked, order, place, |it| it.restock || asked.unshipped),
-        Effect::Ship(asked, order) => {
-            let shipment = order.shipments.iter().find(|it| it.id == asked.id)?;
+        Effect::Ship(ShipmentRequest { id, .. }, order)
+        | Effect::Correct(CorrectionRequest { id, correction: Correction::VoidShipment { .. }, .. }, order) =>
+        {
+            let shipment = order.shipments.iter().find(|it| it.id == *id)?;
             sum_at(order, place, shipment.lines.iter().copied())
         }
         Effect::AdjustStock(..) => {
@@ -41,7 +46,7 @@ pub(crate) fn moved_at(shop: &Shop, timed: &Timed<'_>, item: usize, location: &s
             return (is_named && is_here).then_some(0);
         }
         Effect::Reprice(_) | Effect::Relist(_) => return is_named.then_some(0),
-        Effect::Tombstone(_) | Effect::AdjustWallet(..) | Effect::Extend(..) => 0,
+        Effect::Tombstone(_) | Effect::AdjustWallet(..) | Effect::Extend(..) | Effect::Correct(..) => 0,
     };
     (units > 0).then_some(units)
 }
@@ -96,6 +101,7 @@ impl Item {
                 }
             }
             Effect::Ship(..) => after.committed = self.committed.checked_sub(units)?,
+            Effect::Correct(..) => after.committed += units,
             Effect::Refund(asked, order) => {
                 after.committed = self.committed.checked_sub(if asked.unshipped { units } else { 0 })?;
                 after.stock += refunded(asked, order, place, |it| it.restock);
@@ -108,6 +114,7 @@ impl Item {
                 listing.prices.clone_from(row.prices.as_ref().unwrap_or(&self.listing.prices));
                 listing.off_sale = row.for_sale.map_or(listing.off_sale, |for_sale| !for_sale);
                 listing.locations.extend(row.locations.iter().cloned());
+                listing.name.clone_from(row.name.as_ref().unwrap_or(&self.listing.name));
             }
             Effect::Tombstone(_) | Effect::AdjustWallet(..) | Effect::Extend(..) => {}
         }
@@ -187,6 +194,7 @@ impl Item {
             });
         has_units
             && (&own.prices, own.off_sale, &own.locations) == (&told.prices, told.off_sale, &told.locations)
+            && own.name == told.name
             && told.lacks_price == self.price_in(seen, None).is_none()
     }
 }

@@ -1,5 +1,7 @@
 //! The model of one order of `/v1`. It uses the product's [`Order`] only as a record, and has its own rules.
 
+mod corrections;
+
 use crate::v1::pricing::{self, coins, in_coins, share};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
@@ -121,11 +123,42 @@ impl Placed {
         Some(next)
     }
 
+    /// The order after a new refund, shipment or correction, and the change of the wallet. `None` if `op` would be refused,
+    /// or would be a repeat.
+    pub(super) fn decided(&self, op: &V1Op, shown: &Order) -> Option<(Self, i128)> {
+        match op {
+            V1Op::Ship(_, asked) => Some((self.shipped(asked).ok()?, 0)),
+            V1Op::Refund(_, asked) => {
+                let tax = shown.refunds.iter().find(|it| it.id == asked.id).map(|it| it.tax);
+                self.refunded(asked, tax).ok().map(|(after, credit)| (after, credit.to_units()))
+            }
+            V1Op::Correct(_, asked) => {
+                self.corrected(asked).ok()?.map(|(after, debit)| (after, -debit.to_units()))
+            }
+            _ => None,
+        }
+    }
+
+    fn check_version(&self, if_version: Option<u64>) -> Result<(), Declined> {
+        let version = self.order.version;
+        if if_version.is_none_or(|it| it == version) {
+            Ok(())
+        } else {
+            Err(Declined::VersionMismatch(version))
+        }
+    }
+
+    /// Adds up a part of each refund that is not voided.
+    fn sum_of_refunds(&self, part: fn(&Refund) -> Money) -> Money {
+        self.order.refunds.iter().filter(|it| it.voided.is_none()).map(part).sum()
+    }
+
     /// The order after a new shipment.
-    pub(super) fn shipped(&self, asked: &ShipmentRequest) -> Result<Self, Declined> {
+    fn shipped(&self, asked: &ShipmentRequest) -> Result<Self, Declined> {
         if self.order.shipments.iter().any(|it| it.id == asked.id) {
             return Err(Declined::IdReused);
         }
+        self.check_version(asked.if_version)?;
         let mut after = self.next_if(OrderState::Paid).ok_or(Declined::NotPaid(self.order.state))?;
         let mut lines: Vec<_> =
             asked.lines.iter().map(|(name, units)| (self.index_of(name), *units)).collect();
@@ -140,15 +173,8 @@ impl Placed {
             let line = &mut after.lines[index];
             line.unshipped = line.unshipped.checked_sub(units).ok_or(NOTHING_TO_SHIP)?;
         }
-        let (id, reference, request) = (asked.id.clone(), asked.reference.clone(), Fingerprint::of(asked));
-        after.order.shipments.push(Shipment {
-            id,
-            reference,
-            time: LedgerTime(0),
-            version: 0,
-            lines,
-            request,
-        });
+        let (id, reference, request) = (asked.id.clone(), asked.reference.clone(), shipment_key(asked));
+        after.order.shipments.push(Shipment { id, reference, lines, request, ..Shipment::default() });
         Ok(after)
     }
 
@@ -156,15 +182,12 @@ impl Placed {
     ///
     /// A client cannot tell at which cluster level its refund was decided. So the default tax is that of level 3 if the answer
     /// has shown exactly that tax, and that of level 4 otherwise.
-    pub(super) fn refunded(
-        &self,
-        asked: &RefundRequest,
-        shown_tax: Option<Money>,
-    ) -> Result<(Self, Money), Declined> {
+    fn refunded(&self, asked: &RefundRequest, shown_tax: Option<Money>) -> Result<(Self, Money), Declined> {
         let order = &self.order;
         if order.refunds.iter().any(|it| it.id == asked.id) {
             return Err(Declined::IdReused);
         }
+        self.check_version(asked.if_version)?;
         let mut after = self.next_if(OrderState::Paid).ok_or(Declined::NotPaid(order.state))?;
         let lines = self.refunded_lines(asked);
         if asked.unshipped && (!order.ship || lines.is_empty()) {
@@ -180,20 +203,26 @@ impl Placed {
             let rated_lines = if asked.amount.is_some() { &lines[..] } else { &[] };
             tax = self.tax_at_level_4(rated_lines, amount, tax).ok_or(BAD_AMOUNT)?;
         }
-        let paid_back = order.refunds.iter().map(|it| it.amount.saturating_sub(it.wallet_part)).sum();
+        let paid_back = self.sum_of_refunds(|it| it.amount.saturating_sub(it.wallet_part));
         let with_provider = order.total.saturating_sub(order.wallet_part).saturating_sub(paid_back);
         let is_all_credit = self.is_from_wallet() || asked.to_wallet;
         let credit = if is_all_credit { amount } else { amount.saturating_sub(with_provider) };
+        if asked.settled && credit > Money::ZERO {
+            return Err(EXCEEDS_ORDER);
+        }
         after.order.refunds.push(Refund {
             id: asked.id.clone(),
             amount,
             reason: asked.reason.clone(),
             time: LedgerTime(0),
             lines,
-            request: Fingerprint::of(asked),
+            request: refund_key(asked),
             tax,
             wallet_part: if self.is_from_wallet() { Money::ZERO } else { credit },
             unshipped: asked.unshipped,
+            settled: asked.settled,
+            reference: asked.reference.clone(),
+            voided: None,
         });
         Ok((after, credit))
     }
@@ -210,7 +239,7 @@ impl Placed {
         let lines = &self.order.lines;
         if asked.unshipped && asked.lines.is_empty() {
             let rest = lines.iter().zip(&self.lines).map(|(line, state)| {
-                let is_unused_fee = !line.stock && self.order.shipments.is_empty();
+                let is_unused_fee = !line.stock && self.order.shipments.iter().all(|it| it.voided.is_some());
                 let quantity = if is_unused_fee { line.quantity - state.refunded } else { state.unshipped };
                 Returned { quantity, restock: line.stock }
             });
@@ -245,10 +274,10 @@ impl Placed {
 
     /// The money and the tax that are not refunded.
     fn left(&self) -> (Money, Money) {
-        let Order { lines, refunds, total, .. } = &self.order;
+        let Order { lines, total, .. } = &self.order;
         let all_tax: Money = lines.iter().map(|line| line.tax).sum();
-        let left = total.saturating_sub(refunds.iter().map(|it| it.amount).sum());
-        (left, all_tax.saturating_sub(refunds.iter().map(|it| it.tax).sum()))
+        let left = total.saturating_sub(self.sum_of_refunds(|it| it.amount));
+        (left, all_tax.saturating_sub(self.sum_of_refunds(|it| it.tax)))
     }
 
     /// The default tax in `amount`. The tax begins at the rate of `lines`, or as `tax_at_level_3` if they are worth nothing.
@@ -309,23 +338,44 @@ impl Placed {
             V1Op::Capture(_, reference) if is_paid_outside && order.reference == *reference => None,
             V1Op::Release(_) if order.state == OrderState::Released && order.replaced_by.is_none() => None,
             V1Op::Capture(..) | V1Op::Release(_) | V1Op::Extend(..) => self.why_not_held(),
-            V1Op::Refund(_, asked) if order.refunds.iter().all(|it| it.request != Fingerprint::of(asked)) => {
+            V1Op::Refund(_, asked) if order.refunds.iter().all(|it| it.request != refund_key(asked)) => {
                 self.refunded(asked, None).err()
             }
-            V1Op::Ship(_, asked) if order.shipments.iter().all(|it| it.request != Fingerprint::of(asked)) => {
-                self.shipped(asked).err()
-            }
+            V1Op::Ship(_, asked) => match order.shipments.iter().find(|it| it.request == shipment_key(asked))
+            {
+                Some(first) => first.voided.is_some().then_some(Declined::ShipmentVoided),
+                None => self.shipped(asked).err(),
+            },
+            V1Op::Correct(_, asked) => self.corrected(asked).err(),
             _ => None,
         }
     }
+}
+
+fn refund_key(asked: &RefundRequest) -> Fingerprint {
+    Fingerprint::of(&RefundRequest { if_version: None, ..asked.clone() })
+}
+
+fn shipment_key(asked: &ShipmentRequest) -> Fingerprint {
+    Fingerprint::of(&ShipmentRequest { if_version: None, ..asked.clone() })
 }
 
 /// The order without its name and its times, and without the fields that HTTP does not show.
 fn comparable(order: &Order) -> Order {
     let (mut order, time, request) = (order.clone(), LedgerTime(0), Fingerprint::default());
     order.lines.iter_mut().for_each(|line| line.inherited = 0);
-    order.refunds.iter_mut().for_each(|it| (it.time, it.request) = (time, request));
-    order.shipments.iter_mut().for_each(|it| (it.time, it.request, it.version) = (time, request, 0));
+    for refund in &mut order.refunds {
+        (refund.time, refund.request) = (time, request);
+        if let Some(void) = &mut refund.voided {
+            (void.time, void.version, refund.wallet_part, refund.settled) = (time, 0, Money::ZERO, false);
+        }
+    }
+    for shipment in &mut order.shipments {
+        (shipment.time, shipment.request, shipment.version) = (time, request, 0);
+        shipment.reference = shipment.tracking.take().map(|it| it.reference).or(shipment.reference.take());
+        shipment.voided.iter_mut().for_each(|void| (void.time, void.version) = (time, 0));
+    }
+    order.shipments.sort_by_key(|it| it.voided.is_some());
     let name = OrderName::default();
     Order { name, request, decimals: 0, created_at: time, expires_at: None, captured_at: None, ..order }
 }

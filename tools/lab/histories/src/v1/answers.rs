@@ -6,7 +6,7 @@ use crate::shop::{LOCATIONS, Record, Shop};
 use kassa_contract::items::split_account;
 use kassa_contract::ledger::Balance;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Fingerprint, Order, Purchase, Ref};
+use kassa_contract::orders::{Correction, Fingerprint, Order, Purchase, Ref};
 use kassa_contract::request::{Outcome, Refusal};
 use kassa_contract::v1::{Declined, V1Answer, V1Op};
 
@@ -46,6 +46,17 @@ fn shows_effect(op: &V1Op, order: &Order) -> bool {
         V1Op::Extend(_, until) => order.expires_at >= Some(*until),
         V1Op::Ship(_, asked) => order.shipments.iter().any(|it| it.id == asked.id),
         V1Op::Refund(_, asked) => order.refunds.iter().any(|it| it.id == asked.id),
+        V1Op::Correct(_, asked) => {
+            let refund = order.refunds.iter().find(|it| it.id == asked.id);
+            let shipment = order.shipments.iter().find(|it| it.id == asked.id);
+            match &asked.correction {
+                Correction::VoidRefund { .. } => refund.is_some_and(|it| it.voided.is_some()),
+                Correction::VoidShipment { .. } => shipment.is_some_and(|it| it.voided.is_some()),
+                Correction::Track { reference } => {
+                    shipment.is_some_and(|it| it.current_reference() == Some(reference))
+                }
+            }
+        }
         _ => true,
     }
 }

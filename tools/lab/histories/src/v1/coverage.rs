@@ -1,8 +1,11 @@
-//! Counts the writes and refusals of cluster level 3, so that a run that never makes one of them is noticed.
+//! Counts the writes and refusals of cluster levels 3 and 4, so that a run that never makes one of them is noticed.
+
+mod corrections;
 
 use super::effects::{Effect, Timed};
 use super::{stock_adjustment, wallet_currency};
 use crate::shop::{Record, Shop};
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderState, Purchase, Ref};
 use kassa_contract::v1::{Declined, Recount, V1Op};
@@ -11,14 +14,16 @@ use std::collections::BTreeMap;
 /// Counts each kind of write and refusal, including the kinds that never happened.
 pub fn count(shop: &Shop, effects: &[Timed<'_>]) -> BTreeMap<&'static str, u64> {
     let mut counts = BTreeMap::new();
-    let Some(began_us) = shop.commerce_began_us() else { return counts };
+    let Some(began_us) = shop.level_began_us(Level::COMMERCE) else { return counts };
     let older = shop.placed().take_while(|(record, _)| record.call_us < began_us);
     let older: Vec<Ref> = older.map(|(_, purchase)| Ref::of(&purchase.name)).collect();
     let writes = effects.iter().flat_map(|timed| {
         let of_order = purchases(timed.effect).into_iter().chain(decisions(timed, &older));
         of_order.chain(account_changes(timed))
     });
-    for (name, is_such) in writes.chain(shop.history.iter().flat_map(refusals)) {
+    for (name, is_such) in
+        writes.chain(shop.history.iter().flat_map(refusals)).chain(corrections::kinds(shop, effects))
+    {
         *counts.entry(name).or_default() += u64::from(is_such);
     }
     counts

@@ -1,11 +1,11 @@
 //! Derives from the answers which changes the `/v1` writes made. A repeated write gives only one effect.
 
-use super::order_of;
+use super::{identity, is_decision, is_tracking, order_of};
 use crate::shop::{Record, Shop};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    Fingerprint, Order, OrderState, Purchase, Ref, RefundRequest, ShipmentRequest, Terms,
+    CorrectionRequest, Fingerprint, Order, OrderState, Purchase, Ref, RefundRequest, ShipmentRequest, Terms,
 };
 use kassa_contract::v1::{Adjusted, Declined, ItemRow, Recount, V1Answer, V1Op};
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ pub enum Effect<'a> {
     AdjustWallet(i128, Option<&'a Adjusted>),
     AdjustStock(Recount, Option<&'a Adjusted>),
     Reprice(Money),
-    /// An item's PUT with a field of cluster level 3.
+    /// An item's PUT with a field of cluster level 3 or later.
     Relist(&'a ItemRow),
     Ship(&'a ShipmentRequest, &'a Order),
     /// A hold may have been extended. No answer tells for sure: a retry finds the hold as later requests have
@@ -36,6 +36,19 @@ pub enum Effect<'a> {
         hold: &'a Purchase,
         by: &'a Purchase,
     },
+    /// A void, or a late tracking number. The shipment may have had that number from its start, so a tracking number has no
+    /// return either.
+    Correct(&'a CorrectionRequest, &'a Order),
+}
+
+impl Effect<'_> {
+    const fn is_certain(self) -> bool {
+        match self {
+            Self::Extend(..) => false,
+            Self::Correct(asked, _) => !is_tracking(asked),
+            _ => true,
+        }
+    }
 }
 
 /// An effect, and the interval in which it happened: from the first call that asked for it to the first
@@ -57,11 +70,12 @@ pub fn all(shop: &Shop) -> Vec<Timed<'_>> {
     let mut effects: BTreeMap<[u8; 16], Timed<'_>> = BTreeMap::new();
     for record in shop.history.iter().filter(|record| record.repeats.is_none()) {
         let hold = record.v1().and_then(hold_of).and_then(|order| holds.get(&order).copied());
-        for (identity, effect) in of_record(record, hold.map(|(_, purchase)| purchase)) {
+        let others = of_record(record, hold.map(|(_, purchase)| purchase));
+        for (identity, effect) in decision(shop, record).into_iter().chain(others) {
             // No request causes an expiry, so its interval begins when the hold was requested.
             let is_expiry = matches!(effect, Effect::EndHold(_, OrderState::Expired, _));
             let call_us = hold.filter(|_| is_expiry).map_or(record.call_us, |(placed_us, _)| placed_us);
-            let ret_us = record.ret_us.filter(|_| !matches!(effect, Effect::Extend(..)));
+            let ret_us = record.ret_us.filter(|_| effect.is_certain());
             let known = effects.entry(identity.0).or_insert(Timed { effect, record, call_us, ret_us });
             known.ret_us = known.ret_us.min(ret_us);
         }
@@ -74,7 +88,24 @@ fn hold_of(op: &V1Op) -> Option<Ref> {
     if let V1Op::Purchase(purchase) = op { purchase.replaced().as_ref().map(Ref::of) } else { order_of(op) }
 }
 
-/// The effects that one answer reports. Each has a fingerprint, which is equal in all reports of that effect.
+/// The refund, shipment or correction that a request has made or repeated.
+fn decision<'a>(shop: &'a Shop, record: &'a Record) -> Option<(Fingerprint, Effect<'a>)> {
+    let op = record.v1().filter(|op| is_decision(op) && record.may_have_effect())?;
+    // A refusal shows no order, but the answer to the shipment's void does.
+    let order = record.order().or_else(|| {
+        let (at, shown) = (order_of(op)?, shop.history.iter().filter_map(Record::order));
+        shown.filter(|it| !it.shipments.is_empty() && Ref::of(&it.name) == at).max_by_key(|it| it.version)
+    })?;
+    let effect = match op {
+        V1Op::Refund(_, asked) => Effect::Refund(asked, order),
+        V1Op::Ship(_, asked) => Effect::Ship(asked, order),
+        V1Op::Correct(_, asked) => Effect::Correct(asked, order),
+        _ => return None,
+    };
+    Some((identity(op), effect))
+}
+
+/// The other effects that one answer reports. Each has a fingerprint, which is equal in all reports of that effect.
 fn of_record<'a>(record: &'a Record, hold: Option<&'a Purchase>) -> Vec<(Fingerprint, Effect<'a>)> {
     let Some(op) = record.v1() else { return Vec::new() };
     let end = |state, reference| -> Vec<_> {
@@ -105,17 +136,11 @@ fn of_record<'a>(record: &'a Record, hold: Option<&'a Purchase>) -> Vec<(Fingerp
             replaced.into_iter().chain([(Fingerprint::of(op), Effect::Place(it, order))]).collect()
         }
         (V1Op::Extend(..), _) => extension,
-        (V1Op::Ship(at, it), V1Answer::Order(order)) => {
-            one(Fingerprint::of(&("ship", at.to_ref(), it)), Effect::Ship(it, order))
-        }
         (V1Op::Capture(_, reference), _) => end(OrderState::Paid, reference.as_ref()),
         (V1Op::Release(at), V1Answer::Order(Order { payment: None, .. })) => {
             one(Fingerprint::of(&("tombstone", at.to_ref())), Effect::Tombstone(at.to_ref()))
         }
         (V1Op::Release(_), _) => end(OrderState::Released, None),
-        (V1Op::Refund(at, it), V1Answer::Order(order)) => {
-            one(Fingerprint::of(&("refund", at.to_ref(), it)), Effect::Refund(it, order))
-        }
         (V1Op::AdjustWallet(user, it) | V1Op::PutCustomer(user, Some(it)), _) => {
             one(Fingerprint::of(&("wallet", user, it)), Effect::AdjustWallet(it.delta, entry))
         }

@@ -14,7 +14,9 @@ use kassa_contract::currency::Currency;
 use kassa_contract::items::{LocationUnits, split_account};
 use kassa_contract::ledger::Account;
 use kassa_contract::level::Level;
-use kassa_contract::orders::{Locator, Order, Purchase, Ref};
+use kassa_contract::orders::{
+    Correction, CorrectionRequest, Fingerprint, Locator, Order, Purchase, Ref, RefundRequest, ShipmentRequest,
+};
 use kassa_contract::request::{Answer, ItemId, Op, Outcome, Refusal};
 use kassa_contract::v1::{Declined, ItemRow, Recount, StockAdjustment, V1Answer, V1Op};
 
@@ -36,6 +38,12 @@ impl Record {
         if let V1Answer::Order(order) = self.v1_answer()? { Some(order) } else { None }
     }
 
+    /// Whether the request may have changed something. A shipment or a tracking number may have taken effect although it
+    /// was refused: the shipment was then voided between two attempts of the request.
+    fn may_have_effect(&self) -> bool {
+        self.v1_answer().is_some() || self.declined() == Some(&Declined::ShipmentVoided)
+    }
+
     pub(super) fn declined(&self) -> Option<&Declined> {
         if let Some(Outcome::Refused(Refusal::V1(why))) = &self.outcome { Some(why) } else { None }
     }
@@ -53,9 +61,42 @@ pub fn order_of(op: &V1Op) -> Option<Ref> {
 const fn locator(op: &V1Op) -> Option<&Locator> {
     match op {
         V1Op::FindOrder(order) | V1Op::Capture(order, _) | V1Op::Release(order) => Some(order),
-        V1Op::Refund(order, _) | V1Op::Ship(order, _) | V1Op::Extend(order, _) => Some(order),
+        V1Op::Refund(order, _) | V1Op::Ship(order, _) | V1Op::Extend(order, _) | V1Op::Correct(order, _) => {
+            Some(order)
+        }
         _ => None,
     }
+}
+
+/// Whether `op` is a refund, a shipment or a correction.
+pub(crate) const fn is_decision(op: &V1Op) -> bool {
+    matches!(op, V1Op::Refund(..) | V1Op::Ship(..) | V1Op::Correct(..))
+}
+
+/// A copy of `op` with this `if_version`, if `op` can name an order's version.
+pub(crate) fn with_version(op: &V1Op, if_version: Option<u64>) -> V1Op {
+    match op.clone() {
+        V1Op::Refund(at, it) => V1Op::Refund(at, RefundRequest { if_version, ..it }),
+        V1Op::Ship(at, it) => V1Op::Ship(at, ShipmentRequest { if_version, ..it }),
+        V1Op::Correct(at, it) if !is_tracking(&it) => {
+            V1Op::Correct(at, CorrectionRequest { if_version, ..it })
+        }
+        other => other,
+    }
+}
+
+pub(crate) const fn is_tracking(asked: &CorrectionRequest) -> bool {
+    matches!(asked.correction, Correction::Track { .. })
+}
+
+/// What a refund, a shipment or a correction has in common with its repeats. A repeat may name the order in another way, and
+/// may have another `if_version`.
+pub(crate) fn identity(op: &V1Op) -> Fingerprint {
+    let mut op = with_version(op, None);
+    if let V1Op::Refund(at, _) | V1Op::Ship(at, _) | V1Op::Correct(at, _) = &mut op {
+        *at = Locator::Ref(at.to_ref());
+    }
+    Fingerprint::of(&op)
 }
 
 pub(crate) const fn stock_adjustment(op: &V1Op) -> Option<&StockAdjustment> {
@@ -101,9 +142,18 @@ pub(crate) fn units_shown(item: &Account, location: &str) -> Option<LocationUnit
 }
 
 impl Shop {
-    /// When clients sent their first request of cluster level 3.
-    pub(crate) fn commerce_began_us(&self) -> Option<u64> {
-        self.history.iter().find(|record| record.op.level() >= Level::COMMERCE).map(|record| record.call_us)
+    /// The refund, shipment or correction in `first`, and its repeats that were sent while `first` was in flight. Any of them
+    /// may be the one that took effect.
+    pub(crate) fn with_repeats<'a>(&'a self, first: &'a Record) -> impl Iterator<Item = &'a V1Op> {
+        let is_concurrent = |it: &&Record| first.call_us <= it.call_us && Some(it.call_us) <= first.ret_us;
+        let others = self.history.iter().filter(is_concurrent).filter(|it| it.may_have_effect());
+        let is_repeat = |op: &&V1Op| is_decision(op) && first.v1().map(identity) == Some(identity(op));
+        first.v1().into_iter().chain(others.filter_map(Record::v1).filter(is_repeat))
+    }
+
+    /// When clients sent their first request that needs this cluster level.
+    pub(crate) fn level_began_us(&self, level: Level) -> Option<u64> {
+        self.history.iter().find(|record| record.op.level() >= level).map(|record| record.call_us)
     }
 
     /// The units that a purchase needs at `place`, beyond those of the hold that it replaces.

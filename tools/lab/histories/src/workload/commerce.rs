@@ -70,6 +70,12 @@ impl Workload {
         if let Some(op) = self.prepare_account(rng) {
             return Some(op);
         }
+        if self.has_corrections
+            && rng.random_ratio(2, 5)
+            && let Some(op) = self.of_corrections(rng)
+        {
+            return Some(op);
+        }
         let is_held = |order: &Order| order.state == OrderState::Held;
         Some(match rng.random_range(0..100) {
             0..24 => V1Op::Purchase(self.new_purchase(None, rng)?.into()),
@@ -151,7 +157,7 @@ impl Workload {
     }
 
     /// Picks an order that satisfied `is_fit` in its newest answer, or sometimes any recent order.
-    fn shown_order(&self, is_fit: impl Fn(&Order) -> bool, rng: &mut impl Rng) -> Option<&Order> {
+    pub(super) fn shown_order(&self, is_fit: impl Fn(&Order) -> bool, rng: &mut impl Rng) -> Option<&Order> {
         let mut shown =
             self.shop.history.iter().rev().filter_map(Record::order).filter(|it| !it.lines.is_empty());
         if rng.random_ratio(1, 6) {
@@ -236,36 +242,36 @@ impl Workload {
         Some(V1Op::Extend(locate(order, rng), LedgerTime(until)))
     }
 
-    fn refund_of(&self, order: &Order, unshipped: bool, rng: &mut impl Rng) -> V1Op {
+    pub(super) fn refund_of(&self, order: &Order, unshipped: bool, rng: &mut impl Rng) -> V1Op {
+        V1Op::Refund(locate(order, rng), self.some_refund(order, unshipped, rng))
+    }
+
+    pub(super) fn some_amount(&self, order: &Order, rng: &mut impl Rng) -> Money {
+        decimals_of(order).map_or(self.unit, |decimals| coins(rng.random_range(1..200), decimals))
+    }
+
+    pub(super) fn some_refund(&self, order: &Order, unshipped: bool, rng: &mut impl Rng) -> RefundRequest {
         let lines = some_lines(order, rng).into_iter();
         let lines: Vec<_> = lines
             .map(|(name, quantity)| (name, Returned { quantity, restock: rng.random_ratio(2, 3) }))
             .collect();
-        let decimals = CURRENCIES.iter().find(|(it, _)| Some(*it) == order.currency).map(|(_, it)| *it);
+        let decimals = decimals_of(order);
         let has_amount = lines.is_empty() && !unshipped || rng.random_ratio(1, 6);
-        let amount = decimals.map_or(self.unit, |decimals| coins(rng.random_range(1..200), decimals));
-        let refund = RefundRequest {
+        RefundRequest {
             id: few_ids(12, rng),
             lines,
-            amount: has_amount.then_some(amount),
+            amount: has_amount.then(|| self.some_amount(order, rng)),
             reason: "unwanted".to_owned(),
             tax: decimals.filter(|_| has_amount && rng.random()).map(|_| small_amount(decimals, rng)),
             unshipped,
             to_wallet: rng.random_ratio(1, 4),
-        };
-        V1Op::Refund(locate(order, rng), refund)
+            ..RefundRequest::default()
+        }
     }
 
     fn supply(&self, location: &str) -> StockAdjustment {
         let (units, reason) = (Recount::By(self.plan.plenty.cast_signed()), "warehouse".to_owned());
-        StockAdjustment {
-            id: self.new_id(),
-            units,
-            reason,
-            if_version: None,
-            location: location.into(),
-            from: None,
-        }
+        StockAdjustment { id: self.new_id(), units, reason, location: location.into(), ..Default::default() }
     }
 
     fn count_or_transfer(&self, rng: &mut impl Rng) -> Option<V1Op> {
@@ -314,17 +320,18 @@ impl Workload {
             delta,
             reason: "gift card".to_owned(),
             currency: Some(currency),
+            actor: None,
         };
         if rng.random() { V1Op::AdjustWallet(user, it) } else { V1Op::PutCustomer(user, Some(it)) }
     }
 }
 
-fn one_of<T: Copy>(all: &[T], rng: &mut impl Rng) -> T {
+pub(super) fn one_of<T: Copy>(all: &[T], rng: &mut impl Rng) -> T {
     all[rng.random_range(0..all.len())]
 }
 
 /// A row that only makes sure that the item has the first named location.
-fn plain_row(sku: ItemId) -> ItemRow {
+pub(super) fn plain_row(sku: ItemId) -> ItemRow {
     ItemRow { sku, keeps_price: true, locations: [LOCATIONS[1].into()].into(), ..ItemRow::default() }
 }
 
@@ -337,6 +344,11 @@ fn some_prices(rng: &mut impl Rng) -> Amounts {
     CURRENCIES.map(|(currency, decimals)| (currency, coins(rng.random_range(PRICE_COINS), decimals))).into()
 }
 
+/// An answer over HTTP does not tell the decimals.
+fn decimals_of(order: &Order) -> Option<u8> {
+    CURRENCIES.iter().find(|(it, _)| Some(*it) == order.currency).map(|(_, it)| *it)
+}
+
 /// A few coins, or zero. The amount is always zero in the unnamed currency, which has no `decimals`.
 fn small_amount(decimals: Option<u8>, rng: &mut impl Rng) -> Money {
     decimals
@@ -344,7 +356,7 @@ fn small_amount(decimals: Option<u8>, rng: &mut impl Rng) -> Money {
         .map_or(Money::ZERO, |it| coins(rng.random_range(1..=SMALL_COINS_MAX), it))
 }
 
-fn locate(order: &Order, rng: &mut impl Rng) -> Locator {
+pub(super) fn locate(order: &Order, rng: &mut impl Rng) -> Locator {
     if rng.random_ratio(1, 4) {
         Locator::Ref(Ref::of(&order.name))
     } else {
@@ -352,7 +364,7 @@ fn locate(order: &Order, rng: &mut impl Rng) -> Locator {
     }
 }
 
-fn has_units_to_ship(order: &Order) -> bool {
+pub(super) fn has_units_to_ship(order: &Order) -> bool {
     !order.committed_units().is_empty()
 }
 
@@ -373,10 +385,15 @@ fn some_lines(order: &Order, rng: &mut impl Rng) -> Vec<(LineName, u64)> {
     (0..count).map(line).collect()
 }
 
-fn shipment(order: &Order, rng: &mut impl Rng) -> V1Op {
+pub(super) fn shipment(order: &Order, rng: &mut impl Rng) -> V1Op {
     let reference = rng.random_bool(0.5).then(|| "parcel-1".to_owned());
     V1Op::Ship(
         locate(order, rng),
-        ShipmentRequest { id: few_ids(8, rng), lines: some_lines(order, rng), reference },
+        ShipmentRequest {
+            id: few_ids(8, rng),
+            lines: some_lines(order, rng),
+            reference,
+            ..Default::default()
+        },
     )
 }

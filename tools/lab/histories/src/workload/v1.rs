@@ -53,6 +53,9 @@ impl Workload {
                 let amount = self.some_credit(rng);
                 self.errands.push_back(Op::AddFunds { user: user.clone(), amount });
             }
+            V1Op::PutCustomer(user, None) if self.has_corrections && self.left > 0 => {
+                return self.void_with_empty_wallet(record, user, rng);
+            }
             _ => return,
         }
         self.shop.history[record].target = self.shop.target(&self.shop.history[record].op);
@@ -203,8 +206,12 @@ impl Workload {
     fn about_wallet(&self, rng: &mut impl Rng) -> Option<V1Op> {
         let user = self.shop.users[self.made_user(rng)?].clone();
         let delta = self.some_credit(rng).to_units() * if rng.random_ratio(1, 3) { -1 } else { 1 };
-        let it =
-            WalletAdjustment { id: few_ids(8, rng), delta, reason: "goodwill".to_owned(), currency: None };
+        let it = WalletAdjustment {
+            id: few_ids(8, rng),
+            delta,
+            reason: "goodwill".to_owned(),
+            ..Default::default()
+        };
         Some(match rng.random_range(0..6) {
             0..3 => V1Op::AdjustWallet(user, it),
             3 => V1Op::FindWalletAdjustment(user, it.id),

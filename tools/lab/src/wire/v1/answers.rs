@@ -4,7 +4,9 @@ use kassa_contract::currency::{Amounts, Currency};
 use kassa_contract::items::{Listing, LocationUnits};
 use kassa_contract::ledger::{Account, Balance, Chain, LedgerTime};
 use kassa_contract::money::{Money, parse_signed};
-use kassa_contract::orders::{Fingerprint, Line, Order, OrderName, OrderState, Refund, Returned, Shipment};
+use kassa_contract::orders::{
+    Fingerprint, Line, Order, OrderName, OrderState, Refund, Returned, Shipment, Void,
+};
 use kassa_contract::request::{ItemId, Outcome, Refusal};
 use kassa_contract::v1::{Adjusted, Adjustment, Declined, V1Answer};
 use kassa_protocols::ids::Incarnation;
@@ -66,6 +68,11 @@ fn refusal(problem: &Value) -> Option<Refusal> {
         "nothing_to_ship" => Declined::NothingToShip(detail.to_owned()),
         "already_shipped" => Declined::AlreadyShipped(detail.to_owned()),
         "not_shipped" => Declined::NotShipped(detail.to_owned()),
+        "version_mismatch" => Declined::VersionMismatch(0),
+        "refund_not_found" => Declined::RefundNotFound,
+        "shipment_not_found" => Declined::ShipmentNotFound,
+        "shipment_voided" => Declined::ShipmentVoided,
+        "already_returned" => Declined::AlreadyReturned(detail.to_owned()),
         _ => return None,
     };
     Some(declined.into())
@@ -115,6 +122,7 @@ fn account(body: &Value) -> Option<Account> {
             lacks_price: body["has_price"] == false,
             off_sale: body["for_sale"] == false,
             locations: locations.iter().map(|it| it.id.clone()).collect(),
+            name: body["name"].as_str().unwrap_or_default().to_owned(),
         },
         locations,
         balances: amounts(&body["balances"])?,
@@ -138,6 +146,7 @@ fn adjusted(body: &Value) -> Option<Adjusted> {
         adjustment: Adjustment { id, delta, reason, request: Fingerprint::default(), currency },
         committed: body["committed"].as_u64().unwrap_or(0),
         currency_balance: money(&body["currency_balance"]).unwrap_or_default(),
+        actor: body["actor"].as_str().map(Into::into),
     })
 }
 
@@ -169,31 +178,53 @@ fn shipment(it: &Value) -> Option<Shipment> {
             Some((it["line"].as_u64()?.try_into().ok()?, it["quantity"].as_u64()?))
         })?,
         request: Fingerprint::default(),
+        voided: void(it),
+        tracking: None,
     })
 }
 
-fn order(body: &Value) -> Option<Order> {
-    let wallet_part = |it: &Value| {
-        money(&it["wallet_amount"]).filter(|_| body["payment"] == "external").unwrap_or_default()
-    };
-    let expires_at = body["expires_at"].as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
+fn void(of: &Value) -> Option<Void> {
+    Some(Void { time: LedgerTime(0), version: 0, reason: of["voided"]["reason"].as_str()?.to_owned() })
+}
+
+/// The wallet's part of an order or a refund, if the provider has a part in the order.
+fn wallet_part(of: &Value, order: &Value) -> Money {
+    money(&of["wallet_amount"]).filter(|_| order["payment"] == "external").unwrap_or_default()
+}
+
+/// `None` also if the answer could make a shop pay a settled or a voided refund.
+fn refund(it: &Value, order: &Value) -> Option<Refund> {
+    let has = |part| money(&it[part]) > Some(Money::ZERO);
+    let (voided, settled) = (void(it), has("settled_amount"));
+    let has_money = ["amount", "tax", "wallet_amount", "external_amount"].into_iter().any(has);
+    if settled && has("external_amount") || voided.is_some() && (settled || has_money) {
+        return None;
+    }
+    let original = if voided.is_some() { &it["voided"] } else { it };
     let returned = |it: &Value| {
         let returned = Returned { quantity: it["quantity"].as_u64()?, restock: it["restock"].as_bool()? };
         Some((it["line"].as_u64()?.try_into().ok()?, returned))
     };
-    let refund = |it: &Value| {
-        Some(Refund {
-            id: it["id"].as_str()?.into(),
-            amount: money(&it["amount"])?,
-            reason: it["reason"].as_str()?.to_owned(),
-            time: LedgerTime(0),
-            lines: each(&it["lines"], returned)?,
-            request: Fingerprint::default(),
-            tax: money(&it["tax"]).unwrap_or_default(),
-            wallet_part: wallet_part(it),
-            unshipped: it["unshipped"] == true,
-        })
-    };
+    Some(Refund {
+        id: it["id"].as_str()?.into(),
+        amount: money(&original["amount"])?,
+        reason: it["reason"].as_str()?.to_owned(),
+        time: LedgerTime(0),
+        lines: each(&it["lines"], returned)?,
+        request: Fingerprint::default(),
+        tax: money(&original["tax"]).unwrap_or_default(),
+        wallet_part: wallet_part(it, order),
+        unshipped: it["unshipped"] == true,
+        settled,
+        reference: it["reference"].as_str().map(str::to_owned),
+        voided,
+    })
+}
+
+fn order(body: &Value) -> Option<Order> {
+    let expires_at = body["expires_at"].as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
+    let shipments =
+        ["shipments", "voided_shipments"].map(|list| each(&body[list], shipment).unwrap_or_default());
     Some(Order {
         name: OrderName { customer: body["customer"].as_str()?.into(), id: body["id"].as_str()?.into() },
         state: body["state"].as_str()?.parse().ok()?,
@@ -203,16 +234,16 @@ fn order(body: &Value) -> Option<Order> {
         lines: each(&body["lines"], line)?,
         discount: money(&body["discount"])?,
         total: money(&body["total"])?,
-        refunds: each(&body["refunds"], refund)?,
+        refunds: each(&body["refunds"], |it| refund(it, body))?,
         expires_at: expires_at.map(|time| LedgerTime(time.as_millisecond().cast_unsigned())),
         currency: body["currency"].as_str().and_then(Currency::parse),
         tax_included: body["tax_included"] == true,
         ship: body["ship"] == true,
         metadata: serde_json::from_value(body["metadata"].clone()).unwrap_or_default(),
-        wallet_part: wallet_part(body),
+        wallet_part: wallet_part(body, body),
         replaces: body["replaces"].as_str().map(Into::into),
         replaced_by: body["replaced_by"].as_str().map(Into::into),
-        shipments: each(&body["shipments"], shipment).unwrap_or_default(),
+        shipments: shipments.concat(),
         ..Order::default()
     })
 }

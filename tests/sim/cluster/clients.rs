@@ -6,6 +6,7 @@
 //! outcome, so that the checks can be exact. Once the faults have ended, every request must end within a time
 //! limit.
 
+use crate::actors;
 use crate::adapter::{ClientId, Input, Outcome, Request};
 use crate::scenario::Scenario;
 use crate::world::{Event, World};
@@ -116,16 +117,18 @@ impl World {
         }
     }
 
-    fn has_commerce(&self) -> bool {
-        self.pods.iter().any(|pod| pod.level() >= Some(Level::COMMERCE))
+    fn has_level(&self, level: Level) -> bool {
+        self.pods.iter().any(|pod| pod.level() >= Some(level))
     }
 
-    /// Whether clients slow down, to keep most of their requests for the writes that an upgrade will allow.
+    /// Whether clients slow down, to keep many of their requests for the writes that an upgrade will allow.
     fn awaits_upgrade(&self) -> bool {
+        // At level 3, more requests go first, so that there are shipments and refunds to correct.
+        let share = if self.scenario.founding_level == Level::COMMERCE { 2 } else { 4 };
         self.scenario.uses_commerce
             && self.now_us < self.scenario.faults_end_us
-            && self.clients.workload.shop.history.len() > self.scenario.operations / 4
-            && !self.has_commerce()
+            && self.clients.workload.shop.history.len() > self.scenario.operations / share
+            && !self.has_level(Level::HIGHEST)
     }
 
     /// Starts the final reads, in which the clients read back all users, items and orders.
@@ -162,8 +165,11 @@ impl World {
         if self.has_ledger() {
             self.clients.workload.open_v1(&mut self.rng);
         }
-        if self.scenario.uses_commerce && self.has_commerce() {
+        if self.scenario.uses_commerce && self.has_level(Level::COMMERCE) {
             self.clients.workload.open_commerce(&mut self.rng);
+        }
+        if self.has_level(Level::CORRECTIONS) {
+            self.clients.workload.open_corrections(&mut self.rng);
         }
         let next = self.clients.workload.next(client, quiet, self.now_us, &mut self.rng);
         let Some(record) = next else {
@@ -219,7 +225,11 @@ impl World {
         }
         let (id, key) =
             (RequestId(u64::try_from(call.record).expect("a short run")), shop.keys[record.key].id);
-        let request = Request { op: record.op.clone(), key: record.v1().map_or(key, |op| op.key(key)), id };
+        let mut op = record.op.clone();
+        if self.scenario.uses_commerce {
+            op = op.with_actor(&actors::of_attempt(call.record, record));
+        }
+        let request = Request { op, key: record.v1().map_or(key, |op| op.key(key)), id };
         self.say(|| format!("c{who} asks p{pod} as {client:?}: {:?} {}", record.op, request.key));
         let wait = if record.op.is_load() { LOAD_DEADLINE } else { DEADLINE };
         let deadline = self.pods[pod].clock.read(self.now_us) + wait;

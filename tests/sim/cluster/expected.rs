@@ -6,6 +6,7 @@
 mod commerce;
 
 use crate::finding;
+use crate::formats::Formats;
 use kassa_books::backup::restore::{LISTED_HOLDS_MAX, Restored};
 use kassa_books::cut::Settled;
 use kassa_books::{Cluster, audit::audit, export, pages};
@@ -64,6 +65,19 @@ fn cart(restored: &Restored, no: ShardNo, id: &OrderId) -> Option<CartSet> {
     CartStore { records: &mut restored.records(Shard { module: Module::Order, no }), batches: &batches }
         .load(id)
         .filter(|it| it.user().is_some())
+}
+
+/// Checks that the release of the restored cluster's level could read every record.
+fn check_level(restored: &Restored) -> Result<(), String> {
+    let Some(formats) = Formats::of(restored.level) else { return Ok(()) };
+    for shard in kassa_books::all_shards(restored) {
+        let mut records =
+            restored.records(shard).scan(&[]).into_iter().map(|(key, value)| (key, Some(value)));
+        if let Some(record) = records.find(|record| !formats.has_change(shard, record)) {
+            return Err(format!("{shard} is at level {}, and has {record:?}", restored.level));
+        }
+    }
+    Ok(())
 }
 
 impl Books {
@@ -213,6 +227,7 @@ impl Books {
                 Self::compare_orders(restored, id, &orders).await?;
             }
         }
+        check_level(restored)?;
         commerce::compare_claims(restored, &orders)?;
         let holds = orders.iter().filter(|order| order.state == OrderState::Held).count();
         if (restored.hold_count, restored.holds.len()) != (holds, holds.min(LISTED_HOLDS_MAX)) {

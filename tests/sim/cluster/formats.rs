@@ -1,92 +1,71 @@
 //! Tells whether a build of an earlier cluster level understands a frame or a commit.
 //!
-//! Enums only gain variants at their ends. So a build understands a value if the variant's index is below the
-//! number of variants at its level, and a record if the record's table existed at its level. `tests/released`
-//! pins the contents of those variants, and [`nested`] finds the formats of level 3 inside them.
+//! A later level adds variants to enums, fields to [extensible](mod@kassa_contract::extensible) structs, tables, and versions
+//! of an account's record. The [`variants`] of each level come from the schema that its release has left in `tests/released`.
+//! Nothing here asks the product which level a value needs.
 
-mod nested;
+#[cfg(test)]
+mod tests;
+mod variants;
 
 use crate::adapter::{Commit, Message};
+use kassa_contract::ledger::Head;
 use kassa_contract::level::Level;
 use kassa_node::log::{Logged, Record, beside};
-use kassa_node::{CallKind, Part, store_of};
-use kassa_protocols::ids::{Module, Shard};
+use kassa_node::{Part, store_of};
+use kassa_protocols::ids::{Module, Shard, ShardNo, TxnId};
 use kassa_protocols::paxos::{self, Body, Entry};
 use kassa_protocols::tables::Change;
+use kassa_shop::delivery::{self, Delivery};
+use kassa_shop::ledger::{self, HEAD, PAGES};
 use kassa_shop::machine::decode;
 use kassa_shop::{cluster, payment, stock};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use std::sync::LazyLock;
+use variants::Variants;
 
-/// How many variants these enums have at one level.
+/// What the release of one cluster level can read.
 pub struct Formats {
-    messages: u8,
-    paxos_messages: u8,
-    calls: u8,
-    operations: u8,
-    log_records: u8,
-    cluster_commands: u8,
-    payment_commands: u8,
-    stock_commands: u8,
+    level: u8,
+    variants: Variants,
     /// The tables of a module. Each table is named by the first byte of its keys.
     tables: fn(Module) -> &'static [u8],
-    /// Whether these variants and tables may contain the [`nested`] formats.
-    has_nested: bool,
 }
 
-/// The formats of cluster levels 1 to 3.
-static RELEASED: [Formats; 3] = [
-    Formats {
-        messages: 27,
-        paxos_messages: 17,
-        calls: 7,
-        operations: 23,
-        log_records: 3,
-        cluster_commands: 10,
-        payment_commands: 17,
-        stock_commands: 11,
-        tables: |module| match module {
-            Module::Cluster => b"!bdghkns",
-            Module::Payment => b"!bfkopu",
-            Module::Stock => b"!bikrw",
-            Module::Order => b"!o",
+static RELEASED: LazyLock<[Formats; 3]> = LazyLock::new(|| {
+    [
+        Formats {
+            level: 1,
+            variants: Variants::of_schema(include_str!("../../released/502ec2a/formats/schema.txt")),
+            tables: |module| match module {
+                Module::Cluster => b"!bdghkns",
+                Module::Payment => b"!bfkopu",
+                Module::Stock => b"!bikrw",
+                Module::Order => b"!o",
+            },
         },
-        has_nested: false,
-    },
-    Formats {
-        messages: 32,
-        paxos_messages: 19,
-        calls: 7,
-        operations: 26,
-        log_records: 3,
-        cluster_commands: 12,
-        payment_commands: 27,
-        stock_commands: 17,
-        tables: |module| match module {
-            Module::Cluster => b"!bdghklnst",
-            Module::Payment => b"!abdefhklopsux",
-            Module::Stock => b"!abcdhiklrw",
-            Module::Order => b"!o",
+        Formats {
+            level: 2,
+            variants: Variants::of_schema(include_str!("../../released/d69fac1/formats/schema.txt")),
+            tables: |module| match module {
+                Module::Cluster => b"!bdghklnst",
+                Module::Payment => b"!abdefhklopsux",
+                Module::Stock => b"!abcdhiklrw",
+                Module::Order => b"!o",
+            },
         },
-        has_nested: false,
-    },
-    Formats {
-        messages: 35,
-        paxos_messages: 19,
-        calls: 7,
-        operations: 26,
-        log_records: 3,
-        cluster_commands: 12,
-        payment_commands: 31,
-        stock_commands: 18,
-        tables: |module| match module {
-            Module::Cluster => b"!bdghklnst",
-            Module::Payment => b"!abdefhjklmnopqstuvwxy",
-            Module::Stock => b"!abcdhiklrw",
-            Module::Order => b"!o",
+        Formats {
+            level: 3,
+            variants: Variants::of_schema(include_str!("../../released/837e92ad/formats/schema.txt")),
+            tables: |module| match module {
+                Module::Cluster => b"!bdghklnst",
+                Module::Payment => b"!abdefhjklmnopqstuvwxy",
+                Module::Stock => b"!abcdhiklrw",
+                Module::Order => b"!o",
+            },
         },
-        has_nested: true,
-    },
-];
+    ]
+});
 
 impl Formats {
     /// The formats of `level`. `None` for the highest level, which understands everything.
@@ -101,24 +80,13 @@ impl Formats {
                 paxos::Message::Promise { tail: entries, .. } | paxos::Message::Chosen { entries, .. } => {
                     entries.iter().all(|entry| self.has_entry(*shard, entry))
                 }
-                message => self.has_variant(self.paxos_messages, message),
-            },
-            Message::Call(call) => match &call.kind {
-                CallKind::Op(operation) | CallKind::Anywhere(operation) => {
-                    self.has_variant(self.operations, &operation.request.op)
-                        && (self.has_nested || nested::is_old_op(&operation.request.op))
-                }
-                CallKind::Cluster(command) => self.has_variant(self.cluster_commands, command),
-                kind => self.has_variant(self.calls, kind),
+                message => self.variants.suffice_for(message),
             },
             Message::Relay { message, .. } => self.has_message(message),
             Message::Copy(Part { shard, records, .. }) => {
                 records.iter().all(|change| self.has_change(*shard, change))
             }
-            message => {
-                self.has_variant(self.messages, message)
-                    && (self.has_nested || nested::is_old_message(message))
-            }
+            message => self.has(message),
         }
     }
 
@@ -130,15 +98,25 @@ impl Formats {
             && changes.all(|(shard, change)| self.has_change(*shard, change))
     }
 
-    /// Whether `value` is one of the first `count` variants of its enum, and has no struct with fields of a later level.
-    /// The first encoded byte is the variant's index.
-    fn has_variant(&self, count: u8, value: &impl Serialize) -> bool {
-        let bytes = postcard::to_allocvec(value).expect("what is sent or stored has an encoding");
-        bytes[0] < count && (self.has_nested || !nested::has_extended_struct(&bytes))
+    pub fn has_change(&self, shard: Shard, (key, value): &Change) -> bool {
+        let has_table = |table: &u8| {
+            (self.tables)(shard.module).contains(table)
+                && value.as_ref().is_none_or(|value| self.has_stored(shard.module, *table, value))
+        };
+        shard == beside(store_of(shard.module)) || key.first().is_none_or(has_table)
     }
 
-    fn has_commands(&self, count: u8, commands: &[impl Serialize]) -> bool {
-        commands.iter().all(|command| self.has_variant(count, command))
+    fn has(&self, value: &impl Serialize) -> bool {
+        let bytes = postcard::to_allocvec(value).expect("what is sent or stored has an encoding");
+        self.variants.suffice_for(value) && self.has_fields(&bytes)
+    }
+
+    /// Whether no struct in `bytes` has fields of a later level. Such a struct begins with an escape, which is a length of 1
+    /// and some zeros, and a tag such as `lv4`.
+    fn has_fields(&self, bytes: &[u8]) -> bool {
+        let is_later = |level| (b'1' + self.level..=b'0' + Level::HIGHEST.0).contains(&level);
+        let is_tag = |at: usize| matches!(bytes[at..], [0, b'l', b'v', level, ..] if is_later(level));
+        !(0..bytes.len()).any(|at| is_tag(at) && bytes[..at].iter().rfind(|byte| **byte != 0) == Some(&1))
     }
 
     fn has_record(&self, shard: Shard, record: &Record) -> bool {
@@ -149,35 +127,53 @@ impl Formats {
             Record::Paxos(paxos::Record::Adopted { entries, .. }) => {
                 entries.iter().all(|entry| self.has_entry(shard, entry))
             }
-            record => self.has_variant(self.log_records, record),
+            record => self.has(record),
         }
     }
 
     fn has_entry(&self, shard: Shard, entry: &Entry) -> bool {
-        let Body::Commands(commands) = &entry.body else { return true };
-        match shard.module {
-            Module::Cluster => {
-                self.has_commands(self.cluster_commands, &decode::<Vec<cluster::Command>>(commands))
-            }
-            Module::Payment => {
-                self.has_commands(self.payment_commands, &decode::<Vec<payment::Command>>(commands))
-            }
-            Module::Stock => {
-                let commands: Vec<stock::Command> = decode(commands);
-                self.has_commands(self.stock_commands, &commands)
-                    && (self.has_nested || commands.iter().all(nested::is_old_stock_command))
-            }
+        let Body::Commands(commands) = &entry.body else { return self.variants.suffice_for(entry) };
+        let has_variants = match shard.module {
+            Module::Cluster => self.variants.suffice_for(&decode::<Vec<cluster::Command>>(commands)),
+            Module::Payment => self.variants.suffice_for(&decode::<Vec<payment::Command>>(commands)),
+            Module::Stock => self.variants.suffice_for(&decode::<Vec<stock::Command>>(commands)),
             Module::Order => unreachable!("orders have no log of entries"),
-        }
+        };
+        has_variants && self.has_fields(commands)
     }
 
-    fn has_change(&self, shard: Shard, (key, value): &Change) -> bool {
-        let has_record = |table: &u8| {
-            (self.tables)(shard.module).contains(table)
-                && value
-                    .as_ref()
-                    .is_none_or(|value| self.has_nested || nested::is_old_record(shard.module, *table, value))
+    fn has_stored(&self, module: Module, table: u8, stored: &[u8]) -> bool {
+        use Module::{Payment, Stock};
+        let Some((version, body)) = stored.split_first() else { return true };
+        let has_entry = |stored| {
+            self.variants
+                .suffice_for(&ledger::Entry::decode(stored).expect("an entry that was written decodes"))
         };
-        shard == beside(store_of(shard.module)) || key.first().is_none_or(has_record)
+        let has_variants = match (module, table) {
+            // Each released level has added one version of an account's record.
+            (Payment, b'u') | (Stock, b'i') => *version <= self.level,
+            (Payment | Stock, PAGES) => elements(body).all(has_entry),
+            (Payment | Stock, HEAD) => {
+                elements::<(Head, _)>(body).all(|(_, open)| elements(open).all(has_entry))
+            }
+            (Payment, delivery::TABLE) => {
+                elements::<(ShardNo, Delivery)>(body).all(|it| self.variants.suffice_for(&it))
+            }
+            (Stock, b'c') => {
+                elements::<(TxnId, stock::Purpose)>(body).all(|it| self.variants.suffice_for(&it))
+            }
+            _ => true,
+        };
+        has_variants && self.has_fields(stored)
     }
+}
+
+/// Decodes the values that follow each other in a page.
+fn elements<'a, T: Deserialize<'a>>(mut page: &'a [u8]) -> impl Iterator<Item = T> {
+    std::iter::from_fn(move || {
+        page.first()?;
+        let (element, rest) = postcard::take_from_bytes(page).expect("a page that was written decodes");
+        page = rest;
+        Some(element)
+    })
 }

@@ -2,6 +2,7 @@
 //! third takes backups. In the end the feed must agree with every account and with the clients' answers, and
 //! a last audit must pass.
 
+use crate::actors;
 use crate::backup::{self, Bucket};
 use crate::expected::Books;
 use crate::finding;
@@ -18,6 +19,7 @@ use kassa_contract::ledger::{Account, Balance, LedgerAnswer, LedgerOp, LedgerTim
 use kassa_contract::level::Level;
 use kassa_contract::request::batch_index;
 use kassa_histories::feed::{Mirror, told};
+use kassa_histories::findings::Report;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::ledger::{Body, Entry, Posting};
@@ -157,8 +159,8 @@ impl World {
         if self.readers.wrong.is_empty() { Ok(()) } else { Err(self.readers.wrong.join("\n  ")) }
     }
 
-    /// Checks the ledger of a cluster that is at rest.
-    pub fn check_ledger(&mut self) -> Result<(), String> {
+    /// Checks the ledger of a cluster that is at rest, and adds to the counts in `report`.
+    pub fn check_ledger(&mut self, report: &mut Report) -> Result<(), String> {
         if !self.has_ledger() {
             return Ok(());
         }
@@ -196,6 +198,11 @@ impl World {
         let is_whole = self.scenario.founding_level >= Level::LEDGER;
         if let Some(wrong) = mirror.compare(&told(&self.clients.workload.shop), is_whole).into_iter().next() {
             return Err(wrong.text);
+        }
+        if self.scenario.uses_commerce {
+            let shop = &self.clients.workload.shop;
+            actors::check(shop, &events, self.scenario.founding_level < Level::CORRECTIONS)?;
+            report.commerce.extend(actors::count(shop, &events));
         }
         let has_true_time = self.scenario.wrong_clocks == WrongClocks::None
             || self.scenario.wrong_clocks == WrongClocks::One && self.scenario.pods > 1;

@@ -13,8 +13,8 @@ use crate::world::{Out, Pod, Rules, World, digest};
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    LineName, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine, RefundRequest, Returned,
-    ShipmentRequest, Terms,
+    Correction, CorrectionRequest, LineName, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine,
+    RefundRequest, Returned, ShipmentRequest, Terms,
 };
 use kassa_contract::request::{Answer, ItemId};
 use kassa_contract::v1::V1Answer;
@@ -24,7 +24,7 @@ use kassa_protocols::tables::State;
 use kassa_protocols::time::Time;
 use kassa_shop::checkout::courier::Courier;
 use kassa_shop::delivery::Delivery;
-use kassa_shop::ledger::Move;
+use kassa_shop::ledger::{Move, decode_account};
 use kassa_shop::machine::Machine;
 use kassa_shop::payment::{self, Payments, Query, ReservedPurchase};
 use kassa_shop::stock::{self, Purpose, Stock};
@@ -101,6 +101,8 @@ enum Input {
     Refund(usize),
     /// Ships all units of this order.
     Ship(usize),
+    /// Voids that shipment. Only this move brings units back to a pool from which a repeated delivery could take them again.
+    Void(usize),
     /// Cancels all units of this order. One of each line is restocked and one is written off, which takes two
     /// deliveries under one number.
     Cancel(usize),
@@ -260,6 +262,14 @@ impl Shelf {
         if let stock::Outcome::Delivered(mark) = outcome { Some(mark) } else { None }
     }
 
+    /// How often the units of order `no` have moved. The item's first three entries have created it, filled it, and marked it as kept.
+    fn moves(&self, no: usize) -> u64 {
+        let key = format!("i{}", item(no, self.0));
+        let read = |_: &mut Stock, state: &mut State| state.scan(key.as_bytes());
+        let stored = on(Module::Stock, ShardNo(self.0), &mut self.1.clone(), read);
+        decode_account::<stock::Item>(&stored[0].1).1.version.saturating_sub(3)
+    }
+
     /// Derives from the item's counts which version of order `no` this shard has applied. It is 0 before the
     /// order's `Confirm`. The items of a replaced hold reach version 3 when the new hold ends.
     fn version(&self, no: usize, orders: &[Order]) -> Result<u64, String> {
@@ -269,7 +279,12 @@ impl Shelf {
         let (units, order) = ((it.available, it.reserved, it.held, it.committed), &orders[no]);
         let (state, refunds, shipments) = (order.state, order.refunds.len(), order.shipments.len());
         let state_of_new = order.replaced_by.as_ref().map(|_| orders[NEW].state);
+        // A void restores the counts of version 2, so the number of moves has to tell the versions apart.
+        let moves_if_voided = order.shipments.iter().any(|it| it.voided.is_some()).then(|| self.moves(no));
         match (units, state, state_of_new) {
+            ((0, 0, 0, 0), ..) if moves_if_voided == Some(3) => Ok(3),
+            ((0, 0, 0, UNITS), ..) if moves_if_voided == Some(4) => Ok(4),
+            ((1, 0, 0, 0), ..) if moves_if_voided == Some(6) && refunds == 1 => Ok(5),
             ((0, UNITS, 0, 0), ..) => Ok(0),
             ((0, 0, UNITS, 0), ..) if order.version > 0 => Ok(1),
             ((UNITS, 0, 0, 0), Released | Expired, None) => Ok(2),
@@ -321,6 +336,12 @@ impl Pod for Part {
             Input::Ship(order) => {
                 let shipment = ShipmentRequest { id: "s".into(), ..Default::default() }.into();
                 till.decide(order, &payment::Command::Ship { order: at(order), shipment });
+            }
+            Input::Void(order) => {
+                let correction = Correction::VoidShipment { reason: String::new() };
+                let request =
+                    CorrectionRequest { id: "s".into(), correction, if_version: None, actor: None }.into();
+                till.decide(order, &payment::Command::Correct { order: at(order), request });
             }
             Input::Replace => till.decide(NEW, &place(NEW, false)),
             Input::Expire => _ = till.run(&payment::Command::Expire(LedgerTime(1_000))),
@@ -448,6 +469,7 @@ const QUEUE: &[Input] = &[Input::Capture(0), Input::Refund(0), Input::Release(1)
 const REPLACE: &[Input] = &[Input::Replace, Input::Release(OLD), Input::Capture(NEW)];
 const REPLACE_RACE: &[Input] = &[Input::Replace, Input::Expire, Input::Capture(OLD), Input::Capture(NEW)];
 const CANCEL: &[Input] = &[Input::Capture(0), Input::Ship(0), Input::Cancel(0)];
+const VOID: &[Input] = &[Input::Capture(0), Input::Ship(0), Input::Void(0), Input::Cancel(0)];
 
 const BASE: Bounds =
     Bounds { name: "race", asked: RACE, decisions: 2, takeovers: 0, message_bytes: WHOLE, ship: false };
@@ -457,6 +479,7 @@ const SMALL: &[Bounds] = &[
     Bounds { name: "queue", asked: QUEUE, takeovers: 1, ..BASE },
     Bounds { name: "replace", asked: REPLACE, message_bytes: 1, ..BASE },
     Bounds { name: "cancel", asked: CANCEL, decisions: 3, message_bytes: 1, ship: true, ..BASE },
+    Bounds { name: "void", asked: VOID, decisions: 5, message_bytes: 1, ship: true, ..BASE },
 ];
 
 /// Larger searches, which `MODEL_BOUNDS=full` adds.

@@ -7,7 +7,6 @@ use kassa_books::backup::restore::Restored;
 use kassa_contract::currency::{Amounts, Currency};
 use kassa_contract::items::{Listing, split_account};
 use kassa_contract::ledger::{Account, LedgerTime};
-use kassa_contract::level::Level;
 use kassa_contract::orders::{Line, Order, OrderState};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::placement::shard_of;
@@ -49,9 +48,15 @@ impl Books {
         for (entry, posting) in postings(&self.events, module, id) {
             if let Change::Adjusted(it) = &posting.change {
                 let found = adjusted_before(&mut records, id, &it.id, it.request).ok().flatten();
-                let expected =
-                    (entry.time <= time).then_some((id, posting.committed, posting.currency_balance));
-                if found.as_ref().map(|it| (&it.account, it.committed, it.currency_balance)) != expected {
+                let expected = (entry.time <= time).then_some((
+                    id,
+                    posting.committed,
+                    posting.currency_balance,
+                    &posting.actor,
+                ));
+                if found.as_ref().map(|it| (&it.account, it.committed, it.currency_balance, &it.actor))
+                    != expected
+                {
                     return Err(format!("adjustment {} of {id:?} is {found:?}, and was {expected:?}", it.id));
                 }
             }
@@ -73,8 +78,6 @@ impl Books {
         let expected = (committed, &listing, &balances);
         if (account.committed, &account.listing, &account.balances) != expected || !has_locations {
             Err(format!("{id:?} is {account:?}, and should have {expected:?}"))
-        } else if account.is_extended() && restored.level < Level::COMMERCE {
-            Err(format!("a cluster at level {} has {account:?}", restored.level))
         } else {
             Ok(())
         }
@@ -96,6 +99,14 @@ fn decide(order: &mut Order, decision: &Decision) {
         OrderEvent::Extended(until) => order.expires_at = Some(until),
         OrderEvent::Refunded(refund) => order.refunds.push(refund),
         OrderEvent::Shipped(shipment) => order.shipments.push(shipment),
+        OrderEvent::RefundVoided(voided) => {
+            let original = order.refunds.iter_mut().find(|it| it.id == voided.id);
+            *original.expect("a void follows its refund") = voided;
+        }
+        OrderEvent::ShipmentVoided(corrected) | OrderEvent::ShipmentTracked(corrected) => {
+            let original = order.shipments.iter_mut().find(|it| it.id == corrected.id);
+            *original.expect("a correction follows its shipment") = corrected;
+        }
     }
 }
 
@@ -110,12 +121,12 @@ fn uncancelled(order: &Order, is_chosen: impl Fn(&Line) -> bool) -> u128 {
 
 fn units_to_ship(order: &Order, (sku, location): (&str, &str)) -> u64 {
     let is_there = |line: &Line| line.stock && line.sku.0 == sku && line.location == location;
-    let shipped = order.shipments.iter().flat_map(|shipment| &shipment.lines);
+    let shipped = order.shipments.iter().filter(|it| it.voided.is_none()).flat_map(|it| &it.lines);
     let shipped: u64 = shipped.filter(|(at, _)| is_there(&order.lines[*at])).map(|(_, units)| units).sum();
     u64::try_from(uncancelled(order, is_there)).expect("stock had these units") - shipped
 }
 
-/// Checks what a restore derives from the orders: the counts of limits, the held money, and the cluster's level.
+/// Checks what a restore derives from the orders: the counts of limits, and the held money.
 pub(super) fn compare_claims(restored: &Restored, orders: &[Order]) -> Result<(), String> {
     let (mut expected, mut found) = (BTreeMap::new(), BTreeMap::new());
     for order in orders.iter().filter(|order| matches!(order.state, OrderState::Held | OrderState::Paid)) {
@@ -145,6 +156,5 @@ pub(super) fn compare_claims(restored: &Restored, orders: &[Order]) -> Result<()
     if found != expected {
         return Err(format!("the counts of limits and the held money are {found:?}, and were {expected:?}"));
     }
-    let unreadable = orders.iter().find(|order| order.is_extended() && restored.level < Level::COMMERCE);
-    unreadable.map_or(Ok(()), |order| Err(format!("a cluster at level {} has {order:?}", restored.level)))
+    Ok(())
 }

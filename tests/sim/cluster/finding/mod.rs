@@ -8,12 +8,13 @@ mod seasons;
 use crate::readers::Port;
 use kassa_books::backup::restore::Restored;
 use kassa_books::{Cluster, Error, sales, search, shards_of};
+use kassa_contract::items::sku_of;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::level::Level;
 use kassa_contract::orders::{Order, OrderName, OrderState, Ref};
 use kassa_contract::request::UserId;
-use kassa_contract::sales::SalesByCurrency;
-use kassa_contract::search::{Awaited, OrderFilter, OrderIndex, SortKey};
+use kassa_contract::sales::{SalesByCurrency, SalesSums};
+use kassa_contract::search::{Awaited, OrderFilter, OrderIndex, OrderSearch, SortKey};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_shop::ledger::{Change, Entry};
 use std::cmp::Reverse;
@@ -42,7 +43,7 @@ pub fn orders_at(events: &[(Shard, Entry)], time: Option<LedgerTime>) -> Vec<Ord
 /// Lists all orders while faults happen. The list may fail or be truncated. Otherwise it must have every order that was `known`
 /// before the list began, and no order twice.
 pub async fn check_under_faults(port: &Port, known: Vec<Order>) -> Result<(), String> {
-    let Ok(Some(found)) = list(port, &OrderFilter::default(), 40).await else { return Ok(()) };
+    let Ok(Some(found)) = list(port, &OrderSearch::default(), 40).await else { return Ok(()) };
     let names: BTreeSet<_> = found.iter().map(|order| &order.name).collect();
     match known.iter().find(|order| !names.contains(&order.name)) {
         Some(missing) => Err(format!("the list of all orders is not truncated, and lacks {missing:?}")),
@@ -72,13 +73,8 @@ pub async fn check(cluster: &impl Cluster, mut orders: Vec<Order>) -> Result<(),
     orders.sort_by_cached_key(|order| (Reverse(order.created_at), Ref::of(&order.name)));
     let all = OrderFilter::default;
     let expect = async |filter: OrderFilter, is_wanted: &dyn Fn(&Order) -> bool| {
-        let wanted: Vec<Order> = orders.iter().filter(|order| is_wanted(order)).cloned().collect();
-        let limit = u16::try_from(wanted.len() / 3 + 1).expect("a test has few orders");
-        let found = list(cluster, &filter, limit).await.map_err(failed)?.ok_or("a search is truncated")?;
-        let wrong = (0..found.len().max(wanted.len())).find(|&n| found.get(n) != wanted.get(n));
-        wrong.map_or(Ok(wanted.len()), |n| {
-            Err(format!("{filter:?} finds {:?} in place of {:?}", found.get(n), wanted.get(n)))
-        })
+        let search = OrderSearch { filter, ..OrderSearch::default() };
+        check_search(cluster, &search, orders.iter().filter(|order| is_wanted(order)).collect()).await
     };
     expect(all(), &|_| true).await?;
     let held =
@@ -103,44 +99,97 @@ pub async fn check(cluster: &impl Cluster, mut orders: Vec<Order>) -> Result<(),
         expect(OrderFilter { reference: reference.clone(), ..all() }, &|it| it.reference == *reference)
             .await?;
     }
+    if has_level_4(&orders) {
+        check_oldest_first(cluster, &orders).await?;
+    }
     check_sales(cluster, &orders, 0).await?;
     check_sales(cluster, &orders, orders.len() as u64 % 96).await
 }
 
-/// Checks the sums of every day with a sale or a refund, in a zone whose days begin so many quarters of an hour before those of UTC.
+/// Whether the orders prove that their cluster has level 4.
+fn has_level_4(orders: &[Order]) -> bool {
+    orders.iter().any(|order| order.level() >= Level::CORRECTIONS)
+}
+
+/// Returns the number of orders found.
+async fn check_search(
+    cluster: &impl Cluster,
+    search: &OrderSearch,
+    wanted: Vec<&Order>,
+) -> Result<usize, String> {
+    let limit = u16::try_from(wanted.len() / 3 + 1).expect("a test has few orders");
+    let found = list(cluster, search, limit).await.map_err(failed)?.ok_or("a search is truncated")?;
+    let wrong = (0..found.len().max(wanted.len())).find(|&n| found.get(n) != wanted.get(n).copied());
+    wrong.map_or(Ok(wanted.len()), |n| {
+        Err(format!("{search:?} finds {:?} in place of {:?}", found.get(n), wanted.get(n)))
+    })
+}
+
+/// Checks the list of all orders from its other end, and a packer's list of the parcels with one item.
+async fn check_oldest_first(cluster: &impl Cluster, newest_first: &[Order]) -> Result<(), String> {
+    let (mut search, orders) =
+        (OrderSearch { oldest_first: true, ..OrderSearch::default() }, newest_first.iter().rev());
+    check_search(cluster, &search, orders.clone().collect()).await?;
+    let Some(line) = newest_first.iter().find_map(|order| order.lines.first()) else { return Ok(()) };
+    let has_item = |order: &&Order| order.committed_units().keys().any(|it| sku_of(&it.0) == line.sku.0);
+    (search.filter.awaits, search.sku) = (Some(Awaited::Shipment), Some(line.sku.clone()));
+    check_search(cluster, &search, orders.filter(has_item).collect()).await.map(drop)
+}
+
+/// Checks the sums of every day with a sale, a refund or a void, in a zone whose days begin so many quarters of an hour before
+/// those of UTC. A void counts on its own day, and changes no sum of sales or refunds.
 async fn check_sales(cluster: &impl Cluster, orders: &[Order], zone_quarters: u64) -> Result<(), String> {
-    let offset_ms = zone_quarters * QUARTER_MS;
-    let day_of = |time: LedgerTime| (time.0 + offset_ms) / DAY_MS;
-    let mut wanted = BTreeMap::<u64, SalesByCurrency>::new();
+    let mut sold = Days { offset_ms: zone_quarters * QUARTER_MS, sums: BTreeMap::new() };
+    let mut voided = sold.clone();
     for order in orders.iter().filter(|order| order.state == OrderState::Paid) {
-        let day = day_of(order.captured_at.unwrap_or(order.created_at));
-        wanted.entry(day).or_default().entry(order.currency).or_default().add_sale(order);
+        sold.at(order.captured_at.unwrap_or(order.created_at), order).add_sale(order);
         for refund in &order.refunds {
-            wanted
-                .entry(day_of(refund.time))
-                .or_default()
-                .entry(order.currency)
-                .or_default()
-                .add_refund(order, refund);
-        }
-    }
-    // Wrong clocks may have put the orders decades apart, so each report begins at the next day that is left.
-    while let Some(&first) = wanted.keys().next() {
-        let last = wanted.range(first..first + 92).next_back().map_or(first, |(day, _)| *day);
-        let midnights: Vec<_> =
-            (first..=last + 1).map(|day| LedgerTime((day * DAY_MS).saturating_sub(offset_ms))).collect();
-        let report = sales::by_day(cluster, &midnights).await.map_err(failed)?;
-        for (day, found) in (first..).zip(report.days) {
-            let mut sums = wanted.remove(&day).unwrap_or_default();
-            sums.retain(|_, sums| *sums != Default::default());
-            if found != sums || report.truncated {
-                return Err(format!(
-                    "the sales of day {day} in zone {zone_quarters} are {found:?}, and should be {sums:?}"
-                ));
+            sold.at(refund.time, order).add_refund(order, refund);
+            if let Some(void) = &refund.voided {
+                voided.at(void.time, order).add_refund(order, refund);
             }
         }
     }
-    Ok(())
+    sold.compare("sales", async |midnights| sales::by_day(cluster, midnights).await).await?;
+    voided.compare("voids", async |midnights| sales::voids_by_day(cluster, midnights).await).await
+}
+
+/// The sums that a report should have for each day of one time zone.
+#[derive(Clone)]
+struct Days {
+    offset_ms: u64,
+    sums: BTreeMap<u64, SalesByCurrency>,
+}
+
+impl Days {
+    fn at(&mut self, time: LedgerTime, order: &Order) -> &mut SalesSums {
+        self.sums.entry((time.0 + self.offset_ms) / DAY_MS).or_default().entry(order.currency).or_default()
+    }
+
+    async fn compare(
+        self,
+        what: &str,
+        report: impl AsyncFn(&[LedgerTime]) -> Result<sales::DailySales, Error>,
+    ) -> Result<(), String> {
+        let Self { offset_ms, sums: mut wanted } = self;
+        // Wrong clocks may have put the orders decades apart, so each report begins at the next day that is left.
+        while let Some(&first) = wanted.keys().next() {
+            let last = wanted.range(first..first + 92).next_back().map_or(first, |(day, _)| *day);
+            let midnights: Vec<_> =
+                (first..=last + 1).map(|day| LedgerTime((day * DAY_MS).saturating_sub(offset_ms))).collect();
+            let report = report(&midnights).await.map_err(failed)?;
+            for (day, found) in (first..).zip(report.days) {
+                let mut sums = wanted.remove(&day).unwrap_or_default();
+                sums.retain(|_, sums| *sums != Default::default());
+                if found != sums || report.truncated {
+                    return Err(format!(
+                        "the {what} of day {day} at +{offset_ms} ms are {found:?}, and should be {sums:?}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Counts the keys of an index of open orders. A search would hide those of closed orders, and only become slow.
@@ -166,10 +215,10 @@ async fn check_size(cluster: &impl Cluster, awaited: Awaited, wanted: usize) -> 
 }
 
 /// The orders of all pages. `None` if a page is truncated.
-async fn list(cluster: &impl Cluster, filter: &OrderFilter, limit: u16) -> Result<Option<Vec<Order>>, Error> {
+async fn list(cluster: &impl Cluster, search: &OrderSearch, limit: u16) -> Result<Option<Vec<Order>>, Error> {
     let (mut orders, mut cursor) = (Vec::new(), None);
     loop {
-        let page = search::orders(cluster, filter, cursor.as_deref(), limit).await?;
+        let page = search::find_orders(cluster, search, cursor.as_deref(), limit).await?;
         orders.extend(page.data);
         cursor = page.cursor;
         if page.truncated || cursor.is_none() {

@@ -9,7 +9,8 @@ use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    Locator, Order, OrderName, Purchase, PurchaseLine, RefundRequest, ShipmentRequest, Terms,
+    Correction, CorrectionRequest, Locator, Order, OrderName, Purchase, PurchaseLine, RefundRequest,
+    ShipmentRequest, Terms,
 };
 use kassa_protocols::ids::{Ballot, Module, Shard, ShardNo, TxnId};
 use kassa_protocols::tables::State;
@@ -116,6 +117,17 @@ fn decision(n: u32, rng: &mut ChaCha8Rng) -> Command {
     }
 }
 
+/// Voids the order's first refund, or else its first shipment.
+fn void(order: &Order) -> Option<Command> {
+    let of_refund =
+        order.refunds.first().map(|it| (&it.id, Correction::VoidRefund { reason: String::new() }));
+    let of_shipment =
+        order.shipments.first().map(|it| (&it.id, Correction::VoidShipment { reason: String::new() }));
+    let (id, correction) = of_refund.or(of_shipment)?;
+    let request = CorrectionRequest { id: id.clone(), correction, if_version: None, actor: None };
+    Some(Command::Correct { order: Locator::Name(order.name.clone()), request: request.into() })
+}
+
 #[test]
 fn months_of_orders_are_found_and_summed_in_every_zone() {
     let (mut rng, mut now) = (ChaCha8Rng::seed_from_u64(1), crate::wall::time_at(0));
@@ -133,6 +145,10 @@ fn months_of_orders_are_found_and_summed_in_every_zone() {
         }
         if n >= OLDER {
             shop.run(n, &Command::Backfill(3));
+            let corrected = rng.random_range(0..=n);
+            if let Some(command) = void(&shop.orders[&name(corrected)]) {
+                shop.run(corrected, &command);
+            }
         }
         if rng.random_bool(0.02) {
             let [restarting, steady] = shop.shard_of(n);
@@ -147,6 +163,7 @@ fn months_of_orders_are_found_and_summed_in_every_zone() {
 
     let orders: Vec<Order> = shop.orders.values().cloned().collect();
     assert_eq!(orders.len(), ORDERS as usize);
+    assert!(orders.iter().map(Order::correction_count).sum::<usize>() > 100, "hardly a void");
     for zone_quarters in (1..96).step_by(3) {
         check_sales(&shop, &orders, zone_quarters).now_or_never().unwrap().unwrap();
     }

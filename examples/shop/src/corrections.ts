@@ -4,6 +4,7 @@
 import { isRefused, type Order } from "kassa-client";
 import type Stripe from "stripe";
 import { formatStripeAmount, fromStripeAmount, toStripeAmount } from "./currencies.js";
+import { describeFailedRefund, mayHaveReplacedRefund } from "./debts.js";
 import { kassa } from "./kassa.js";
 import { sumOf } from "./money.js";
 import { alertStaff } from "./staff.js";
@@ -23,13 +24,12 @@ export async function correctOrder(order: Order, payment: string): Promise<{ ord
     stripe.refunds.list(query).autoPagingToArray({ limit: 1000 }),
     stripe.disputes.list(query).autoPagingToArray({ limit: 1000 }),
   ]);
-  const withdrawals = [...refunds.filter((refund) => !kassaIdOf(refund)).map(ofDashboardRefund), ...disputes.map(ofDispute)];
-  for (const correct of correctionsOf(order, payment, refunds, withdrawals)) {
+  for (const correct of correctionsOf(order, payment, refunds, disputes.map(ofDispute))) {
     try {
       return correctOrder(await correct(), payment);
     } catch (error) {
       if (isRefused(error, "version_mismatch")) return correctOrder(await kassa.getOrderByRef(order.ref), payment);
-      if (!isRefused(error, "insufficient_credit", "order_full", "upgrade_needed")) throw error;
+      if (!isRefused(error, "order_full", "upgrade_needed")) throw error;
       alertStaff(payment, `kassa cannot correct order ${order.ref}: ${error.message}`);
     }
   }
@@ -49,19 +49,30 @@ function ofDispute({ id, amount, currency, status, reason, balance_transactions:
   return { id, amount: Math.max(withheld, 0), reason: `disputed: ${reason}` };
 }
 
-/** Voids come first, since they make room for settled refunds. */
-function* correctionsOf(order: Order, payment: string, refunds: Stripe.Refund[], withdrawals: Withdrawal[]): Generator<Correction> {
+/** Voids come first, since they make room for settled refunds. An alert precedes its void, so that a crash cannot lose the alert. */
+function* correctionsOf(order: Order, payment: string, refunds: Stripe.Refund[], disputes: Withdrawal[]): Generator<Correction> {
   const { ref, currency, version: if_version } = order;
   const standing = order.refunds.filter(({ voided }) => !voided);
   const recordsOf = (withdrawal: string) => standing.filter(({ reference }) => reference === withdrawal);
   const recorded = (withdrawal: string) => toStripeAmount(sumOf(recordsOf(withdrawal).map(({ amount }) => amount)), currency);
+  const fromDashboard = refunds.filter((refund) => !kassaIdOf(refund));
+  const withdrawals = [...fromDashboard.map(ofDashboardRefund), ...disputes];
+  const isDisputed = disputes.some(({ amount }) => amount > 0);
 
-  for (const { id, amount, tax } of standing) {
-    const attempts = refunds.filter((refund) => kassaIdOf(refund) === id);
-    if (attempts.length === 0 || !attempts.every(hasFailed)) continue;
-    // The alert precedes the void, so that a crash cannot lose it.
-    alertStaff(payment, `refund ${id} has not reached the card. Once it is voided, refund ${amount} ${currency} with a tax of ${tax} in another way`);
-    yield () => kassa.voidRefundByRef(ref, id, { reason: "Stripe could not pay the card", if_version });
+  for (const record of standing) {
+    const attempts = refunds.filter((refund) => kassaIdOf(refund) === record.id);
+    if (!attempts[0] || !attempts.every(hasFailed)) continue;
+    alertStaff(payment, describeFailedRefund(order, attempts[0], record, isDisputed));
+    // The customer may have spent the wallet's part. A void would then succeed only later, perhaps from the credit with which staff have repaid.
+    if (record.wallet_amount === "0") yield () => kassa.voidRefundByRef(ref, record.id, { reason: "Stripe could not pay the card", if_version });
+  }
+  for (const failed of fromDashboard.filter(hasFailed)) {
+    const isVoided = order.refunds.some(({ reference }) => reference === failed.id) && recorded(failed.id) === 0;
+    if (!isVoided) alertStaff(payment, describeFailedRefund(order, failed, undefined, isDisputed));
+  }
+  for (const { id, amount } of disputes) {
+    if (recorded(id) <= amount || !mayHaveReplacedRefund(order, id, refunds)) continue;
+    alertStaff(payment, `money of dispute ${id} is back. Refund what order ${ref} still owes for cancelled or returned units, or for failed refunds`);
   }
   for (const { id, amount } of withdrawals) {
     if (recorded(id) > amount) yield () => kassa.voidRefundByRef(ref, recordsOf(id)[0]!.id, { reason: "Stripe has returned the money", if_version });

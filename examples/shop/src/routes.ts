@@ -123,7 +123,11 @@ app.post(`/orders/:order{${UUID}}/cancel`, async (c) => {
 app.post(`/orders/:order{${UUID}}/refunds/:refund{${UUID}}`, async (c) => {
   const order = await ownOrder(c);
   const unshipped = (await field(c, "kind", /^(cancel|return)$/)) === "cancel";
-  await shop.refund(order.ref, c.req.param("refund"), Number(await field(c, "line", /^\d{1,4}$/)), unshipped);
+  const line = Number(await field(c, "line", /^\d{1,4}$/));
+  // The webhook of a dispute or a dashboard refund may be late.
+  if (order.reference) await settle(order.reference);
+  const isRefunded = await shop.refund(order.ref, c.req.param("refund"), line, unshipped);
+  if (!isRefunded) throw new HTTPException(409, { message: "Money of this order has already gone back to your card. Please ask our staff." });
   return c.redirect(`/orders/${order.id}`, 303);
 });
 

@@ -74,6 +74,7 @@ async def end_refund(request: web.Request) -> web.Response:
     """For tests: a refund that has succeeded becomes `failed` or `canceled`."""
     refund = Refund._api_retrieve(request.match_info["id"])
     refund.status = request.match_info["status"]
+    refund.failure_reason = (await request.json())["reason"]
     schedule_webhook(Event("refund.failed" if refund.status == "failed" else "refund.updated", refund))
     return web.Response()
 

@@ -11,7 +11,7 @@ async function configure(path: string, body = {}): Promise<string> {
   return text;
 }
 
-export const failRefund = ({ id }: Stripe.Refund, status = "failed") => configure(`refunds/${id}/${status}`);
+export const failRefund = ({ id }: Stripe.Refund, status = "failed", reason = "unknown") => configure(`refunds/${id}/${status}`, { reason });
 
 /** Returns the id of the dispute. */
 export const inquire = async (payment_intent: string, amount: number): Promise<string> => JSON.parse(await configure("disputes", { payment_intent, amount })).id;

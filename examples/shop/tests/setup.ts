@@ -42,7 +42,9 @@ export async function eventually<T>(check: () => Promise<T>, pauseMs = 100): Pro
 export async function startShop(variables: Record<string, string>, cwd = ".") {
   const env = { ...process.env, PORT: "0", HOLD_SECONDS: "3600", RECONCILE_SECONDS: "0.5", STRIPE_POLL_SECONDS: "1", STATE_DIR: `${scratch}/${randomUUID()}`, ...variables };
   const child = spawn(process.execPath, ["dist/src/main.js"], { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
-  const [log, ended] = [text(child.stderr), once(child, "exit")];
+  const ended = once(child, "close");
+  let log = "";
+  child.stderr.setEncoding("utf8").on("data", (chunk) => (log += chunk));
   /** Returns what the shop has logged. */
   async function kill() {
     child.kill("SIGKILL");
@@ -50,8 +52,9 @@ export async function startShop(variables: Record<string, string>, cwd = ".") {
     return log;
   }
   cleanups.push(kill);
-  for await (const line of createInterface(child.stdout)) return { url: line.match(/http\S+/)![0], kill };
-  throw new Error(`The shop did not start: ${await log}`);
+  for await (const line of createInterface(child.stdout)) return { url: line.match(/http\S+/)![0], kill, logSoFar: () => log };
+  await ended;
+  throw new Error(`The shop did not start: ${log}`);
 }
 
 export type Intercepted = { method: string; path: string; body: string; headers: Record<string, string>; forward: (to: string) => Promise<Response> };

@@ -17,6 +17,7 @@ const shop = await import("../src/shop.js");
 const { authorize, settle } = await import("../src/payments.js");
 const { noProgress, reconcileWithStripe } = await import("../src/reconciler.js");
 const { payRefunds } = await import("../src/refunds.js");
+const { app } = await import("../src/routes.js");
 const { webhook } = await import("../src/webhook.js");
 
 const pay = async (order: Order, attempt: string = randomUUID()) => (await authorize(order, attempt, "pm_card_visa"))!;
@@ -25,17 +26,17 @@ const refundsAtStripe = async (payment_intent: string) => (await stripe.refunds.
 const capture = ({ ref }: Order, reference?: string) => kassa.captureOrderByRef(ref, { reference });
 
 /** A held order of two units for €10, of which the wallet pays €2, and an authorization of the rest. */
-async function hold() {
-  const [sku, customer] = [`Mug ${randomUUID()}`, randomUUID()];
+async function hold(id = "1") {
+  const [sku, customer] = [`Mug ${randomUUID()}`, `guest-${randomUUID()}`];
   await Promise.all([addItem(sku, "5", 2), shop.redeemGift(customer)]);
   const checkout = { basket: new Map([[sku, 2]]), total: "10", walletAmount: "2" };
-  const order = await shop.placeOrder(customer, "1", checkout);
+  const order = await shop.placeOrder(customer, id, checkout);
   return { sku, customer, checkout, order, payment: await pay(order, "first") };
 }
 
 /** A paid order. `books` settles its payment twice at once, and gives each refund's settled amount, or "voided". */
 async function sell() {
-  const sale = await hold();
+  const sale = await hold(randomUUID());
   await settle(sale.payment);
   async function books() {
     await Promise.all([settle(sale.payment), settle(sale.payment)]);
@@ -47,6 +48,7 @@ async function sell() {
 async function alertsOfSettling(t: TestContext, payment: string) {
   const { mock } = t.mock.method(console, "error", () => {});
   await settle(payment);
+  mock.restore();
   return mock.calls.map((call) => call.arguments[0]).join();
 }
 
@@ -160,22 +162,69 @@ test("a failed or cancelled refund whose webhook is lost is voided, and staff he
   }
 });
 
-test("a failed refund whose wallet part is spent stays, and staff hear of it", async (t) => {
+test("a failed refund with a wallet's part is left to staff, whose steps repay the card's part exactly", async (t) => {
   const { customer, order, payment, books } = await sell();
+  const adjust = (delta: string) => kassa.adjustWallet(customer, randomUUID(), { delta, currency: "EUR", reason: "test" });
   await kassa.refundOrderByRef(order.ref, "all", { unshipped: true, reason: "test" });
   await settle(payment);
-  await kassa.adjustWallet(customer, "spent", { delta: "-5", currency: "EUR", reason: "test" });
+  await adjust("-5");
   await failRefund((await refundsAtStripe(payment))[0]!);
-  assert.match(await alertsOfSettling(t, payment), /has not reached the card.*kassa cannot correct/);
-  assert.deepEqual([await books(), await cardRefunds(payment)], [["0"], [800]]);
+  assert.match(await alertsOfSettling(t, payment), /owes 10 EUR.*Top up the wallet's part of 2 EUR, void/);
+  await adjust("2");
+  assert.deepEqual(await books(), ["0"]);
+  await kassa.voidRefundByRef(order.ref, "all", { reason: "test" });
+  await kassa.refundOrderByRef(order.ref, "again", { amount: "10", to: "wallet", reason: "test" });
+  await adjust("-2");
+  assert.deepEqual([await alertsOfSettling(t, payment), await shop.getBalance(customer), await cardRefunds(payment)], ["", "8", [800]]);
 });
 
-test("a refund in Stripe's dashboard is recorded once, is not paid again, and is voided if it fails", async () => {
+test("a refund in Stripe's dashboard is recorded once, is not paid again, and is voided with an alert if it fails", async (t) => {
   const { payment, books } = await sell();
   const refund = await stripe.refunds.create({ payment_intent: payment, amount: 250 });
   assert.deepEqual(await books(), ["2.5"]);
   await failRefund(refund);
-  assert.deepEqual([await books(), await cardRefunds(payment)], [["voided"], [250]]);
+  assert.match(await alertsOfSettling(t, payment), /has not reached the card. Order \S+ owes 2.5 EUR/);
+  assert.deepEqual([await books(), await cardRefunds(payment), await alertsOfSettling(t, payment)], [["voided"], [250], ""]);
+  // This refund fails before the shop has recorded it.
+  await failRefund(await stripe.refunds.create({ payment_intent: payment, amount: 100 }));
+  assert.match(await alertsOfSettling(t, payment), /owes 1 EUR/);
+});
+
+test("after a refund in the dashboard, the shop repeats an earlier refund but makes no new one", async () => {
+  const { customer, order, payment, books } = await sell();
+  const headers = { Cookie: customer.replace("guest-", "guest="), Origin: "http://localhost" };
+  const body = new URLSearchParams({ line: "0", kind: "cancel" });
+  const cancel = async (id: string) => (await app.request(`/orders/${order.id}/refunds/${id}`, { method: "POST", headers, body })).status;
+  const first = randomUUID();
+  assert.equal(await cancel(first), 303);
+  await stripe.refunds.create({ payment_intent: payment, amount: 100 });
+  assert.deepEqual([await cancel(randomUUID()), await cancel(first)], [409, 303]);
+  await kassa.refundOrderByRef(order.ref, "staff", { unshipped: true, amount: "0", reason: "test" });
+  assert.deepEqual([await books(), (await cardRefunds(payment)).sort()], [["0", "1", "0"], [100, 500]]);
+});
+
+test("staff hear of units that were cancelled during a dispute, whenever its money returns", async (t) => {
+  const { order, payment } = await sell();
+  const dispute = await chargeBack(payment, 800);
+  await settle(payment);
+  await kassa.refundOrderByRef(order.ref, "all", { unshipped: true, reason: "test" });
+  for (const status of ["lost", "won"] as const) {
+    assert.equal(await alertsOfSettling(t, payment), "");
+    await advanceDispute(dispute, status, 400);
+    assert.match(await alertsOfSettling(t, payment), /is back. Refund what order \S+ still owes/);
+  }
+});
+
+test("a refund that fails because of a dispute is owed only once the dispute is won", async (t) => {
+  const { order, payment } = await sell();
+  await shop.refund(order.ref, "first", 0, true);
+  await settle(payment);
+  await failRefund((await refundsAtStripe(payment))[0]!, "failed", "charge_for_pending_refund_disputed");
+  assert.match(await alertsOfSettling(t, payment), /only if the dispute is won/);
+  const dispute = await chargeBack(payment, 500);
+  assert.equal(await alertsOfSettling(t, payment), "");
+  await advanceDispute(dispute, "won", 500);
+  assert.match(await alertsOfSettling(t, payment), /is back. Refund/);
 });
 
 test("the order follows a dispute's money, from an inquiry to a late win", async () => {
@@ -211,6 +260,7 @@ test("a dispute of refunded money is recorded as far as it fits, and in full onc
   assert.match(await alertsOfSettling(t, payment), /has taken 5 EUR more than is left/);
   assert.deepEqual(await books(), ["0", "3"]);
   await failRefund((await refundsAtStripe(payment))[0]!);
+  assert.match(await alertsOfSettling(t, payment), /only if the dispute is won/);
   assert.deepEqual(await books(), ["voided", "3", "5"]);
 });
 

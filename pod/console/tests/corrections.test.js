@@ -30,7 +30,8 @@ test("a refund that the provider failed to pay is voided, and refunded once more
   assert.equal((await v1(order)).refunded, "0");
 
   await prepare("Refund again", { "Refund to": ["wallet"] }, "Refund €23.36?");
-  await hasNoWarning();
+  await warns("Go on only if you still owe this money.");
+  assert.equal(await page.locator("dialog .warn").count(), 1);
   let isReloaded = false;
   await loseAnswers(() => !isReloaded);
   await Promise.all([page.waitForResponse("**/refunds/*"), press(page, "Confirm")]);
@@ -72,6 +73,10 @@ test("a chargeback is recorded with nothing for the shop to pay, and later refun
   await open(order);
   await prepare("Cancel", {}, "refund €55.00?");
   await shows(page, ".effects", /pays €30.00 to the card.*€25.00 goes to the customer's wallet/);
+  await open(order);
+  await act("Void refund", { Reason: "the dispute is won" }, "Void the refund of €20.00?");
+  await prepare("Refund again", {}, "Refund €20.00?");
+  await warns("a chargeback that you won");
 });
 
 test("a shipment of the wrong order is voided, and a tracking number comes late", async () => {

@@ -100,5 +100,7 @@ export async function calmDown(): Promise<void> {
   await Promise.all(deliveries);
 }
 
+export const shopLog = () => log + shop.logSoFar();
+
 /** Returns what the shop has logged in all its lives. */
 export const stopShop = async () => log + (await shop.kill());

@@ -10,7 +10,7 @@ import { kassa } from "../../src/kassa.js";
 import { findItems, getBalance, listOrders } from "../../src/shop.js";
 import { addItem, eventually, stripe } from "../setup.js";
 import { AFTER_SALE, BEHAVIOURS, Customer } from "./customers.js";
-import { backlog, calmDown, counts, killPod, stopShop } from "./faults.js";
+import { backlog, calmDown, counts, killPod, shopLog, stopShop } from "./faults.js";
 import { INCIDENTS, refundsFail } from "./incidents.js";
 import { startReleasedShop } from "./released.js";
 
@@ -35,6 +35,7 @@ const paidOrderOf = async ({ id }: Customer) => (await listOrders(id)).data.find
 const cents = (amount: string) => Math.round(Number(amount) * 100);
 const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0);
 const cardPartOf = (refund: Order["refunds"][number]) => cents(refund.external_amount) + cents(refund.settled_amount);
+const failedIdsOf = (refunds: Stripe.Refund[]) => refunds.filter(({ status }) => status === "failed").map(({ id, metadata }) => metadata?.kassa_refund ?? id);
 
 async function whileKillingPods<T>(all: T[], act: (visit: T) => Promise<unknown>) {
   const queue = all.entries();
@@ -58,7 +59,9 @@ function checkOrder(order: Order, payments: Stripe.PaymentIntent[], refunds: Str
   if (isUndone) assert.deepEqual([order.refunded, order.fulfilment], [order.total, "cancelled"]);
   const isSold = order.state === "paid" && !isUndone;
   assert.deepEqual(charged, isSold ? [[order.reference, cents(order.external_amount), "eur"]] : []);
-  const due = order.refunds.filter((refund) => isSold && cardPartOf(refund) > 0);
+  const failed = failedIdsOf(refunds.filter(isOfOrder));
+  const leftToStaff = order.refunds.filter(({ id, wallet_amount }) => failed.includes(id) && wallet_amount !== "0");
+  const due = order.refunds.filter((refund) => isSold && cardPartOf(refund) > 0 && !leftToStaff.includes(refund));
   assert.deepEqual(
     paidBack.map(({ id, metadata, amount }) => [metadata?.kassa_refund ?? id, amount]).sort(),
     due.map((refund) => [refund.reference ?? refund.id, cardPartOf(refund)]).sort(),
@@ -125,7 +128,9 @@ test(`${PAYMENTS} card payments, their refunds and their disputes end the same i
   await calmDown();
   const orders = await Promise.all(sales.map(({ customer }) => paidOrderOf(customer)));
   const refunds = orders.flatMap((order) => order.refunds);
-  const failed = refunds.filter(({ voided, reference }) => voided && !reference).map(({ id }) => id);
+  const failed = failedIdsOf(await stripe.refunds.list({ limit: 100 }).autoPagingToArray({ limit: 10_000 }));
+  // A refund that is left to staff changes nothing in the books, so its alert may be yet to come.
+  await eventually(async () => assert.deepEqual(failed.filter((id) => !shopLog().includes(`refund ${id} has not reached`)), []));
   const alerts = (await stopShop()).match(/ALERT.*/g)?.map((alert) => alert.match(/refund (\S+) has not reached the card/)?.[1] ?? alert);
   assert.deepEqual(new Set(alerts), new Set(failed));
 
@@ -137,7 +142,7 @@ test(`${PAYMENTS} card payments, their refunds and their disputes end the same i
   assert.deepEqual([...released.paid], ["ordinary"]);
 
   const settled = refunds.filter(({ reference }) => reference);
-  t.diagnostic(`${settled.length} settled refunds, ${settled.filter(({ voided }) => voided).length} of them voided; ${failed.length} failed refunds voided`);
+  t.diagnostic(`${settled.length} settled refunds, ${settled.filter(({ voided }) => voided).length} of them voided; ${failed.length} failed refunds`);
   t.diagnostic(await compareBooks());
   for (const [fault, times] of Object.entries(counts).sort()) t.diagnostic(`${fault}: ${times}`);
   for (const fault of ["webhooks lost", "webhooks late", "webhooks doubled", "kills of pods", "kills of the shop"]) {

@@ -90,7 +90,11 @@ function refundAgain(order: Order, index: number): Draft {
   const later = order.refunds.slice(index).findLast((refund) => refund.amount !== "0");
   return {
     title: `Refund the voided ${shown} again`,
-    warnings: [!!later && `${money(later.amount, order.currency)} was refunded on ${showTime(later.time)}. Check that this is not the same money.`],
+    warnings: [
+      // A voided refund no longer shows whether it was settled, and its reference is optional.
+      order.external_amount !== "0" && "Go on only if you still owe this money. If it was a chargeback that you won, this gives the money away again.",
+      !!later && `${money(later.amount, order.currency)} was refunded on ${showTime(later.time)}. Check that this is not the same money.`,
+    ],
     fields: [muted(`The reason for the void was: ${voided.reason}`), ...target.fields, field("Reason (optional, no personal data)", reason)],
     plan(random) {
       const [id, to] = [random + AGAIN + index, target.read()];

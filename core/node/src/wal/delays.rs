@@ -27,7 +27,11 @@ pub struct SyncDelays {
 
 impl SyncDelays {
     /// Records a sync that has just ended. `since` is when the oldest round that waited for it began.
-    pub(super) const fn record(&mut self, now: Time, since: Time) {
+    pub(super) fn record(&mut self, now: Time, since: Time) {
+        // Otherwise this sync would make a stall of long ago count as recent.
+        if since.since(self.recorded_at) >= TIMEOUT_MAX && now.since(since) < SLOW_FROM {
+            *self = Self::default();
+        }
         self.delays[self.next] = now.since(since);
         self.next = (self.next + 1) % SYNCS_KEPT;
         self.recorded_at = now;
@@ -40,5 +44,20 @@ impl SyncDelays {
 
     pub(super) fn is_disk_slow(&self) -> bool {
         self.delays.iter().all(|delay| *delay >= SLOW_FROM)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fast_sync_after_a_rest_does_not_revive_a_stall() {
+        let (mut delays, stall, fast) = (SyncDelays::default(), Span::from_millis(2_000), Span(300));
+        delays.record(Time(0) + stall, Time(0));
+        assert_eq!(delays.longest(Time(0) + stall), stall);
+        let rested = Time(0) + stall + TIMEOUT_MAX;
+        delays.record(rested + fast, rested);
+        assert_eq!(delays.longest(rested + fast), fast);
     }
 }

@@ -35,6 +35,8 @@ const SILENT_LINK_US: u64 = 1_500_000;
 const HANGING_WRITE_US: u64 = 5_000;
 /// How often the simulator checks whether the cluster can bear the loss of a zone that is due.
 const LOSE_ZONE_AGAIN_US: u64 = 70_000;
+/// Two heartbeats on the slowest clock.
+const SILENCE_NOTICED_US: u64 = 200_000;
 
 pub enum Event {
     /// The pod begins a round of its event loop.
@@ -468,7 +470,10 @@ impl World {
             Kind::Stop { pod } => self.stop(pod, for_us),
             Kind::LostDisk { pod } => self.lose_disk(pod, for_us),
             Kind::LostZone { pod } => {
-                if !self.lose_zone(pod, for_us) {
+                // A resize changes the voters, and a leader needs a moment to notice that a zone has fallen silent.
+                let is_near = |it: &&Fault| it.at_us.abs_diff(self.now_us) < SILENCE_NOTICED_US;
+                let resizes = self.faults.iter().filter(is_near).any(|it| matches!(it.kind, Kind::Scale(_)));
+                if resizes || !self.lose_zone(pod, for_us) {
                     self.counts.faults -= 1;
                     return self.at(self.now_us + LOSE_ZONE_AGAIN_US, Event::Fault(index));
                 }

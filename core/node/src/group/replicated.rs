@@ -68,8 +68,13 @@ pub trait Replicated: Snapshots {
     /// The next set of voting members, one step closer to the set that the plan wants. `None` unless this pod leads and a change
     /// is possible.
     ///
-    /// A pod is added only if it has caught up and passes `is_ready`.
-    fn next_members(&self, now: Time, is_ready: &dyn Fn(Member) -> bool) -> Option<Members> {
+    /// A pod is added only if it has caught up and passes `is_ready`. The pods `leaving` cannot wait for absent members.
+    fn next_members(
+        &self,
+        now: Time,
+        leaving: &[PodId],
+        is_ready: &dyn Fn(Member) -> bool,
+    ) -> Option<Members> {
         let replica = Some(self.replica()).filter(|replica| replica.is_leading())?;
         let keeps_up = |member: Member| replica.keeps_up(now, member.pod) || breaks::is("joins-behind");
         let may_join = |member| keeps_up(member) && (is_ready(member) || breaks::is("joins-without-orders"));
@@ -77,10 +82,14 @@ pub trait Replicated: Snapshots {
         let is_lost = |member: Member| member.disk < replica.member_of(member.pod).disk;
         let presence =
             |member| if is_lost(member) { Presence::Away } else { replica.presence(now, member.pod) };
-        let next =
-            replica.members().towards(&self.holding().members(), replica.member(), presence, may_join)?;
+        let (members, wanted) = (replica.members(), self.holding().members());
+        let next = members.towards(&wanted, replica.member(), presence, may_join).or_else(|| {
+            let is_urgent = leaving.iter().any(|&pod| members.has_pod(pod) && !wanted.has_pod(pod));
+            is_urgent.then(|| members.with_successor(&wanted, replica.member(), presence, may_join))?
+        })?;
         // Keep an unwanted member while the wanted ones lack a majority, as they may after the loss of a zone.
-        let present = next.iter().filter(|&member| presence(member) != Presence::Away).count();
+        let present =
+            next.iter().filter(|&it| it == replica.member() || presence(it) == Presence::KeepsUp).count();
         (present >= next.majority() || breaks::is("majority-removed")).then_some(next)
     }
 

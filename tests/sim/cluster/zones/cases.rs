@@ -1,13 +1,14 @@
 //! Situations with zones that random runs rarely reach.
 
-use crate::adapter::{Message, Status};
+use crate::adapter::{Message, Outcome, Status};
 use crate::faults::{Fault, Kind};
 use crate::run::lead;
 use crate::scenario::{Commit, Replication, Scenario};
 use crate::setting::{cases, talks};
 use crate::steps::Steps;
 use crate::world::{World, pod_id};
-use kassa_contract::request::Op;
+use kassa_contract::request::{NotForgotten, Op, Refusal};
+use kassa_protocols::attendance::Attendance;
 use kassa_protocols::paxos;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -20,6 +21,7 @@ fn in_zones(zones: &[u8], formed: usize) -> Scenario {
         formed,
         payment_pods: formed,
         stock_pods: formed,
+        shards: 3,
         commit: Commit::Reserve,
         operations: 300,
         think_us: 200_000,
@@ -68,7 +70,7 @@ fn a_refill_does_not_wait_for_another_pod_of_the_lost_zone() {
     lead(&mut world).unwrap();
 }
 
-/// The voters are pods 0, 1 and 3. After the scale-down, pod 2 is to vote instead of pod 3, but cannot while pod 1 is lost.
+/// The voters are pods 0, 1 and 3. After the scale-down, pod 2 is to vote instead of pod 3.
 #[test]
 fn a_lost_zone_is_refilled_after_a_scale_down() {
     let mut world = grown(&[0, 1, 1, 2], 0);
@@ -78,6 +80,17 @@ fn a_lost_zone_is_refilled_after_a_scale_down() {
     world.done(0, Op::Scale(3.into())).expect("two of three voters run");
     assert!(world.comes_to(|world| world.is_whole(2)), "pod 2 waits for pod 1");
     lead(&mut world).unwrap();
+}
+
+/// The voters are pods 0, 1 and 3. Once pod 3 is in the zone of pod 0, pod 2 is to vote instead, but cannot while pod 1 is lost.
+#[test]
+fn a_refill_does_not_wait_for_a_new_vote() {
+    let mut world = grown(&[0, 1, 1, 2], 0);
+    world.destroy_disk(1, super::FOR_GOOD_US);
+    world.destroy_disk(2, 3_000_000);
+    world.scenario.zones[3] = Some(0);
+    world.kill(3, false, 0);
+    assert!(world.comes_to(|world| world.is_whole(2)), "pod 2 waits for pod 1");
 }
 
 /// Runs until the cluster group's leader, which must be one of `pods`, has no move left. `look` sees every round.
@@ -141,4 +154,60 @@ fn a_scale_down_onto_a_lost_zone_can_be_taken_back() {
     steps.done(2, Op::Scale(3.into()));
     steps.run(1_000);
     steps.done(2, Op::Scale(5.into()));
+}
+
+#[test]
+fn a_scale_down_ends_while_a_zone_is_down() {
+    for (zones, lost, size) in [(&[0, 1, 2, 0, 1, 2][..], &[0, 3][..], 5), (&[0, 0, 0, 1, 2], &[0], 3)] {
+        let mut steps = settled(&Scenario { shards: 4, ..in_zones(zones, zones.len()) });
+        lost.iter().for_each(|&pod| steps.kill(pod));
+        steps.run(1_000);
+        steps.done(1, Op::Scale(pod_id(size).0.into()));
+        for pod in size..zones.len() {
+            let may_stop = (0..300).any(|_| {
+                steps.run(100);
+                !steps.nodes[pod].status().plan.is_needed(pod_id(pod).0)
+            });
+            assert!(may_stop, "p{pod} waits for {lost:?}");
+            steps.kill(pod);
+        }
+        steps.run(1_000);
+        steps.done(1, Op::Scale(pod_id(size).0.into()));
+        steps.done(1, Op::CreateUser);
+    }
+}
+
+/// The voters are pods 0, 3 and 4. Payment is on the first three pods, and stock on the last three.
+#[test]
+fn a_voter_without_shards_is_needed_until_it_is_replaced() {
+    let mut steps =
+        settled(&Scenario { payment_pods: 3, stock_pods: 3, ..in_zones(&[0, 0, 0, 1, 2, 0, 0], 7) });
+    steps.run(1_000);
+    [1, 2, 3].into_iter().for_each(|pod| steps.kill(pod));
+    steps.run(1_000);
+    steps.done(0, Op::Scale(3.into()));
+    let plan = steps.nodes[0].status().plan;
+    assert!(plan.held[&3] == 0 && plan.is_needed(3), "{plan:?}");
+    let client = steps.ask(0, Op::Forget(pod_id(3)));
+    let why = NotForgotten::IsNeeded { pod: pod_id(3), shards: 1 };
+    assert_eq!(steps.outcome(client), Outcome::Refused(Refusal::NotForgotten(why)));
+}
+
+/// Two disks of the same age cannot tell whether the cluster has gone on without them.
+#[test]
+fn starting_voters_vouch_for_each_other_only_outside_the_zone_of_the_first_pods() {
+    let start_alone = |zones: &[u8], pods: &[usize]| {
+        let mut steps = settled(&in_zones(zones, 5));
+        steps.run(1_000);
+        let voters = |pod: usize| steps.nodes[pod].named_voters().into_iter().collect();
+        pods.iter().any(|&me| {
+            let peers = (0..5).filter(|&pod| pod != me).map(pod_id).collect();
+            let mut attendance = Attendance::new(pod_id(me), voters(me), peers, 3);
+            pods.iter().for_each(|&pod| attendance.hear(pod_id(pod), voters(pod), false));
+            attendance.has_majority()
+        })
+    };
+    assert!(start_alone(&[0, 0, 0, 1, 2], &[3, 4]));
+    assert!(!start_alone(&[0, 0, 0, 1, 2], &[0, 3]));
+    assert!(!start_alone(&[0, 1, 2, 0, 1], &[0, 3, 4]));
 }

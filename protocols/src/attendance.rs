@@ -3,7 +3,7 @@
 //! A pod cannot insist on hearing all peers, since some may have left the cluster for good. But with N replicas per
 //! shard, the N lowest-numbered pods never leave, so a majority of those is enough.
 //!
-//! Those pods may share a zone. So in a cluster with zones, a majority of the cluster group's voters will do as well.
+//! If those pods share a zone, the pods of other zones name the cluster group's voters, whose majority will do as well.
 //! An old copy of a disk may name voters that have long left. So a running peer must name the voters, or all pods of
 //! the majority must name the same ones.
 
@@ -24,7 +24,7 @@ pub struct Attendance {
 
 #[derive(Clone, Debug)]
 struct Answer {
-    /// The cluster group's voters. Empty in a cluster without zones.
+    /// The cluster group's voters, if the pod names any.
     voters: BTreeSet<PodId>,
     /// Whether the pod has passed its own roll call.
     is_running: bool,

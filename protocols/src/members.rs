@@ -144,6 +144,24 @@ impl Members {
         next.map(|next| next.by_plan(wanted.plan))
     }
 
+    /// Adds the successor of a running member that cannot wait for absent members to return, where [`Self::towards`]
+    /// would wait. The successor's vote is needed at once, as that of the leaving member is now.
+    #[must_use]
+    pub fn with_successor(
+        &self,
+        wanted: &Self,
+        me: Member,
+        presence: impl Fn(Member) -> Presence,
+        has_caught_up: impl Fn(Member) -> bool,
+    ) -> Option<Self> {
+        let successor = wanted.iter().find(|&member| !self.has_pod(member.pod) && has_caught_up(member))?;
+        let count =
+            |is: Presence| self.iter().filter(|&member| member != me && presence(member) == is).count();
+        let is_steady = 1 + count(Presence::KeepsUp) >= self.majority() && count(Presence::Lags) == 0;
+        (is_steady && self.count == wanted.count && self.plan <= wanted.plan)
+            .then(|| self.with(successor).by_plan(wanted.plan))
+    }
+
     fn one_nearer(
         &self,
         wanted: &Self,
@@ -295,6 +313,18 @@ mod tests {
         assert_eq!(next(&[0, 1, 2, 3, 5], Presence::Away), Some(members(&[0, 1, 2, 3, 4, 5])));
         assert_eq!(next(&[0, 1, 3, 4, 5], Presence::Away), None, "both absent members are to stay");
         assert_eq!(next(&[0, 1, 2, 4, 5], Presence::Lags), None, "a member that lags is waited for");
+    }
+
+    #[test]
+    fn a_successor_joins_without_an_absent_member_but_waits_for_one_that_lags() {
+        let next = |from: Members, second: Presence| {
+            let presence = |member: Member| if member.pod == PodId(1) { second } else { Presence::KeepsUp };
+            from.with_successor(&members(&[0, 1, 2]), PodId(0).into(), presence, |_| true)
+        };
+        assert_eq!(next(members(&[0, 1, 5]), Presence::Away), Some(members(&[0, 1, 5, 2])));
+        assert_eq!(next(members(&[0, 1, 5]), Presence::Lags), None);
+        assert_eq!(next(members(&[0, 1, 5]).by_plan(1), Presence::Away), None, "the plan is outdated");
+        assert_eq!(next(members(&[0, 1, 4, 5]), Presence::Away), None, "a member has to leave first");
     }
 
     #[test]

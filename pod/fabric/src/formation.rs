@@ -83,11 +83,14 @@ impl Meeting for Forming {
         &self.hello
     }
     fn asks(&self, pod: PodId) -> bool {
-        !self.unknown.contains(&pod) || self.has_founders() && self.unanswered.contains(&pod)
+        !self.unknown.contains(&pod) || self.probes(pod)
+    }
+    fn probes(&self, pod: PodId) -> bool {
+        // Until the founders hear each other, the failure may be that of the network or of DNS.
+        self.has_founders() && self.unanswered.contains(&pod)
     }
     fn vacant(&mut self, pod: PodId) {
-        // Until the founders hear each other, the failure may be that of the network or of DNS.
-        if self.has_founders() && self.unanswered.remove(&pod) {
+        if self.unanswered.remove(&pod) {
             self.conclude();
         }
     }
@@ -136,7 +139,7 @@ impl Meeting for Forming {
         if let Some(silent) = self.unanswered.first().filter(|_| self.has_founders()) {
             return format!(
                 "the cluster has not formed yet: waiting for {silent}, which may belong to an existing cluster; if there is \
-                 none, start that pod or take it out of `peers`"
+                 none, start that pod, repair DNS, or take the pod out of `peers`"
             );
         }
         let Some(known) = self.other_disk else {
@@ -255,13 +258,12 @@ mod tests {
     fn founders_that_return_empty_form_no_second_cluster() {
         let (listed, by_pattern) = (PodId(3), PodId(4));
         let mut founder = forming(0, 20).sparing([by_pattern].into()).after_asking((1..5).map(PodId));
-        founder.vacant(by_pattern);
-        assert!(!founder.asks(by_pattern));
+        assert!(!founder.asks(by_pattern) && !founder.probes(listed));
         for pod in [1, 2, listed.0] {
             founder.learn(&hello(pod, 20 + u128::from(pod))).unwrap();
         }
         assert!(founder.found().is_none() && founder.asks(by_pattern));
-        expect!["the cluster has not formed yet: waiting for p4, which may belong to an existing cluster; if there is none, start that pod or take it out of `peers`"]
+        expect!["the cluster has not formed yet: waiting for p4, which may belong to an existing cluster; if there is none, start that pod, repair DNS, or take the pod out of `peers`"]
             .assert_eq(&founder.waits_for());
 
         let mut first_start = founder.clone();

@@ -7,9 +7,10 @@ use super::hello::{Hello, Refusal, Reply};
 use super::log_throttle::LogThrottle;
 use super::tls::Tls;
 use super::{Network, Timing};
+use kassa_net::vacancy;
 use kassa_protocols::ids::PodId;
 use parking_lot::Mutex;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::mem::discriminant;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -37,7 +38,12 @@ pub trait Meeting: Send + 'static {
         true
     }
 
-    /// Called when no process runs at a peer's address: the host refuses the connection, or its name is not resolved.
+    /// Whether a dial that begins now may show this peer's address to be [vacant](Self::vacant).
+    fn probes(&self, _pod: PodId) -> bool {
+        false
+    }
+
+    /// Called when no process runs at a peer's address: the host refuses the connection, or its name does not exist.
     fn vacant(&mut self, _pod: PodId) {}
 
     /// Learns from a peer's hello.
@@ -157,13 +163,7 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
             sleep(shared.timing.dial_max).await;
         }
         let (hello, within) = (shared.meeting.lock().hello().clone(), shared.timing.handshake);
-        // Connecting has a shorter time-out of its own, so this one ends only a slow look-up of the name.
-        let connected = timeout(within + CONNECT_MAX, handshake::connect(&address, None)).await;
-        let connected = connected.unwrap_or_else(|_| Err(ErrorKind::NotFound.into()));
-        if connected.as_ref().is_err_and(|error| !may_be_cut_off(error.kind())) {
-            shared.meeting.lock().vacant(peer);
-            shared.report_progress();
-        }
+        let connected = connect(&shared, peer, &address).await;
         let dialed = timeout(within, async {
             handshake::introduce(connected?, peer, &hello, shared.tls.as_deref()).await
         });
@@ -189,10 +189,20 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
     }
 }
 
-/// Whether a pod may run at an address to which a connection fails with this error.
-const fn may_be_cut_off(error: ErrorKind) -> bool {
-    use ErrorKind::{HostUnreachable, NetworkDown, NetworkUnreachable, PermissionDenied, TimedOut};
-    matches!(error, TimedOut | HostUnreachable | NetworkUnreachable | NetworkDown | PermissionDenied)
+/// Connects to a peer, and tells the meeting if the address proves vacant.
+async fn connect<M: Meeting>(shared: &Shared<M>, peer: PodId, address: &str) -> io::Result<TcpStream> {
+    let probes = shared.meeting.lock().probes(peer);
+    // Connecting has a shorter time-out of its own, so this one ends only a slow look-up of the name.
+    let connecting = timeout(shared.timing.handshake + CONNECT_MAX, async {
+        let address = if probes { &vacancy::absolute(address).await? } else { address };
+        handshake::connect(address, None).await
+    });
+    let connected = connecting.await.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
+    if probes && connected.as_ref().is_err_and(vacancy::is_proved_by) {
+        shared.meeting.lock().vacant(peer);
+        shared.report_progress();
+    }
+    connected
 }
 
 /// Answers the hello of a peer that has dialed this pod.

@@ -4,11 +4,13 @@
 //! | part | job |
 //! |---|---|
 //! | [`listen`], [`connect`] | TCP sockets that work with IPv4, IPv6 or both |
+//! | [`vacancy`] | whether a failed connection proves that nothing runs at an address |
 //! | [`http`] | the settings of HTTP clients |
 //! | [`trust`] | which certificates of TLS servers are accepted |
 
 pub mod http;
 pub mod trust;
+pub mod vacancy;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -67,7 +69,7 @@ fn bind(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpListener> {
 /// Resolves `HOST:PORT`, and connects to the address that accepts first. `within` is the time-out for each address.
 ///
 /// # Errors
-/// If the name cannot be resolved, or no address accepts. In the second case, the error is from the attempt that failed last.
+/// If the name cannot be resolved, or no address accepts. See [`connect_to_any`] for the second case.
 pub async fn connect(address: &str, within: Duration) -> io::Result<TcpStream> {
     connect_to_any(lookup_host(address).await?.collect(), within).await
 }
@@ -76,7 +78,7 @@ pub async fn connect(address: &str, within: Duration) -> io::Result<TcpStream> {
 /// and IPv4, so an address that does not answer costs little time.
 ///
 /// # Errors
-/// If no address accepts in time. The error is from the attempt that failed last.
+/// If no address accepts in time. The error is from the attempt that leaves the most doubt whether a server runs.
 pub async fn connect_to_any(addresses: Vec<SocketAddr>, within: Duration) -> io::Result<TcpStream> {
     let attempt = async |address: SocketAddr| {
         let connected = timeout(within, TcpStream::connect(address)).await;
@@ -89,7 +91,7 @@ pub async fn connect_to_any(addresses: Vec<SocketAddr>, within: Duration) -> io:
         attempts.extend(untried.next().map(attempt));
         match timeout(ATTEMPT_DELAY, attempts.next()).await {
             Ok(Some(Ok(stream))) => return Ok(stream),
-            Ok(Some(Err(failed))) => error = failed,
+            Ok(Some(Err(failed))) => error = std::cmp::max_by_key(error, failed, vacancy::doubt),
             Ok(None) => return Err(error),
             Err(_still_pending) => {}
         }
@@ -155,6 +157,8 @@ mod tests {
         assert_eq!(stream.peer_addr().unwrap(), addresses[2]);
         let error = connect_to_any(vec![addresses[1]], Duration::MAX).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
+        let error = connect_to_any(addresses[..2].into(), ATTEMPT_DELAY / 2).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::TimedOut, "a later refusal does not speak for a silent address");
     }
 
     #[test]

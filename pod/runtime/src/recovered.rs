@@ -82,10 +82,10 @@ impl Recovered {
         self.node.peers()
     }
 
-    /// The cluster group's members, according to the data on this pod's disk. Empty in a cluster without zones.
+    /// The voters that this pod names in its roll call, according to the data on its disk.
     #[must_use]
-    pub fn voters_by_zone(&self) -> Vec<PodId> {
-        self.node.voters_by_zone()
+    pub fn named_voters(&self) -> Vec<PodId> {
+        self.node.named_voters()
     }
 
     /// Sets the zone in which this pod runs.

@@ -118,6 +118,19 @@ fn holds_are_on_time_if_the_wrong_clock_was_outvoted_before() {
 }
 
 #[test]
+fn holds_are_on_time_after_a_start_without_a_zone_of_half_the_pods() {
+    let mut shop = Shop::new(&Scenario { zones: [0, 1, 2, 2].map(Some).into(), ..scenario(4) });
+    shop.steps.run(5_000);
+    (0..4).for_each(|pod| shop.steps.kill(pod));
+    shop.steps.now = shop.steps.now + Span::from_millis(8 * HOUR_MS.unsigned_abs());
+    (0..2).for_each(|pod| shop.steps.restart(pod));
+    shop.steps.run(3_000);
+    let name = shop.hold(4);
+    assert_eq!([shop.state(&name), shop.state(&name)], [OrderState::Held, OrderState::Expired]);
+    assert!(!shop.warns());
+}
+
+#[test]
 fn a_pod_that_commits_alone_sells_after_a_start_without_its_peer() {
     let mut shop = Shop::new(&Scenario { copies: 1, ..scenario(2) });
     let before = shop.hold(900);

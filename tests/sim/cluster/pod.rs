@@ -304,8 +304,8 @@ impl Pod {
         self.node.as_ref().map(Node::status)
     }
 
-    pub fn voters_by_zone(&self) -> Vec<PodId> {
-        self.node.as_ref().map(Node::voters_by_zone).unwrap_or_default()
+    pub fn named_voters(&self) -> Vec<PodId> {
+        self.node.as_ref().map(Node::named_voters).unwrap_or_default()
     }
 
     pub fn level(&self) -> Option<Level> {

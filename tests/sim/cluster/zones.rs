@@ -160,7 +160,7 @@ impl World {
 
     /// Whether the product's roll call would let `pod` start, with the pods that answer now.
     fn passes_roll_call(&self, pod: usize) -> bool {
-        let voters = |of: usize| self.pods[of].voters_by_zone().into_iter().collect();
+        let voters = |of: usize| self.pods[of].named_voters().into_iter().collect();
         let others = (0..self.pods.len()).filter(|&other| other != pod);
         let peers = others.clone().map(pod_id).collect();
         let mut attendance = Attendance::new(pod_id(pod), voters(pod), peers, self.scenario.replicas());

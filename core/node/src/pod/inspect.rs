@@ -11,6 +11,7 @@ use crate::shards::lookup::{Entity, Located};
 use kassa_contract::level::Level;
 use kassa_contract::request::NotReplaced;
 use kassa_contract::status::{PeerStatus, PlanStatus, Status};
+use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
@@ -64,10 +65,12 @@ impl Node {
         self.disks.peers(self.shards.plan(), &self.out)
     }
 
-    /// The cluster group's members, as far as this pod knows. Empty in a cluster without zones.
+    /// The cluster group's members, which this pod names in roll calls. Empty unless the loss of another zone would leave too few
+    /// of the first pods, since a list that may be outdated is weaker evidence than those pods.
     #[must_use]
-    pub fn voters_by_zone(&self) -> Vec<PodId> {
-        if self.shards.plan().has_zones() { self.shards.voters() } else { Vec::new() }
+    pub fn named_voters(&self) -> Vec<PodId> {
+        let is_needed = self.shards.plan().may_outlive_first_pods(self.config.me);
+        if is_needed || breaks::is("voters-always-named") { self.shards.voters() } else { Vec::new() }
     }
 
     #[must_use]
@@ -178,7 +181,7 @@ impl Node {
             plan: PlanStatus { left_to_move, deciding, shards: self.config.shards, ..plan.status() },
             level: self.level(),
             backup_ms: self.shards.cluster().backup.map(|time| time.0),
-            zones: plan.zone_status(self.reconciler.zone().cloned(), &self.voters_by_zone()),
+            zones: plan.zone_status(self.reconciler.zone().cloned(), &self.shards.voters()),
             ..self.shards.status(self.router.routes())
         }
     }

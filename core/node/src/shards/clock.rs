@@ -53,7 +53,8 @@ impl Clock {
     /// only member of some shard. Such a pod can work without peers, and so waits only briefly for their clocks.
     pub fn tick(&mut self, now: Time, plan: &Plan, commits_alone: bool) {
         if self.plan_version.replace(plan.version) != Some(plan.version) {
-            self.cluster.set_pods(plan.pods());
+            self.cluster
+                .set_pods(plan.pods().into_iter().map(|pod| (pod, plan.first_in_zone(pod))).collect());
         }
         self.cluster.tick(now, self.has_ledger().then_some(self.latest), commits_alone);
     }

@@ -1,9 +1,10 @@
 //! This pod's replica of the cluster group. A batch of test data is logged in this group first, and then in the shards that it
 //! fills.
 
-use crate::group::{Output, Requester, Service, Waiter};
+use crate::group::{Output, Replicated, Requester, Service, Waiter};
 use crate::io::message::{Call, CallKind, Operation, Response};
 use kassa_contract::request::{NotForgotten, NotReplaced, Outcome, Refusal};
+use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
 use kassa_shop::cluster::{Cluster, Command};
 use kassa_shop::operations::Typed;
@@ -56,10 +57,19 @@ impl ClusterShard {
             let is_done = disks.replaced().get(&pod).is_some_and(|done| done.replacement.disk == new);
             (is_up(pod) && !is_done).then_some(Refusal::NotReplaced(NotReplaced::IsUp(pod)))
         } else if let Command::Forget { pod, .. } = *command {
-            (is_up(pod) && !plan.is_wanted(pod)).then_some(Refusal::NotForgotten(NotForgotten::IsUp(pod)))
+            let why = if is_up(pod) { Some(NotForgotten::IsUp(pod)) } else { self.needs_vote(pod) };
+            why.filter(|_| !plan.is_wanted(pod)).map(Refusal::NotForgotten)
         } else {
             None
         }
+    }
+
+    /// With zones, a leaving pod may be one of only three voters. The cluster group then counts as a shard that has yet to move.
+    fn needs_vote(&self, pod: PodId) -> Option<NotForgotten> {
+        let plan = &self.service.machine().plan;
+        let votes = self.service.group().replica().members().has_pod(pod) && !breaks::is("voter-forgotten");
+        let shards = 1 + plan.shards().values().filter(|holding| holding.wanted.contains(&pod)).count();
+        (votes && plan.has_zones()).then_some(NotForgotten::IsNeeded { pod, shards })
     }
 
     pub fn poll(&mut self) {

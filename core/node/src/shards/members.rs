@@ -118,14 +118,15 @@ impl Shards {
         // leaves the join to its successor.
         let has_zones = self.plan().has_zones() && !breaks::is("leaving-leader-adds");
         let may_add = |group: &dyn Replicated| !(has_zones && group.is_about_to_hand_over(now));
+        let leaving: Vec<_> = self.plan().known().filter(|&pod| self.plan().cannot_wait(pod)).collect();
         for group in self.groups_mut().filter(|group| group.shard().module != Module::Payment) {
-            if let Some(next) = group.next_members(now, &|_| may_add(group)) {
+            if let Some(next) = group.next_members(now, &leaving, &|_| may_add(group)) {
                 group.step(&|replica| _ = replica.change(now, next));
             }
         }
         let fetching = self.payment.values().filter(|payment| payment.carts.replica.fetches()).count();
         for payment in self.payment.values_mut() {
-            payment.change_members(now, fetching, may_add(payment.service.group()));
+            payment.change_members(now, fetching, &leaving, may_add(payment.service.group()));
             payment.share_members(now, out);
         }
         let fetched = self.payment.values_mut().map(|payment| &mut payment.carts.fetched);

@@ -27,7 +27,8 @@ impl Plan {
     fn under_way(&self, is_up: impl Fn(PodId) -> bool) -> BTreeMap<Shard, &Holding> {
         let goes_on = |it: &Holding| {
             let staying = it.wanted.iter().copied().filter(|&pod| Some(pod) != it.newest());
-            it.newest().is_some_and(&is_up) && can_replace(staying, it.spare().all(&is_up), &is_up)
+            let is_urgent = it.spare().any(|pod| self.cannot_wait(pod));
+            it.newest().is_some_and(&is_up) && can_replace(staying, it.spare().all(&is_up), is_urgent, &is_up)
         };
         let counts = |it: &Holding| !self.avoids_waiting() || it.is_placed || goes_on(it);
         self.moving(&is_up).filter(|(_, holding)| counts(holding)).collect_tree()
@@ -180,15 +181,17 @@ impl Plan {
 }
 
 /// Whether a shard's leader can replace one member while the members `staying` stay, by the rules of
-/// [`kassa_protocols::members::Members::towards`]. `is_replaced_up` says whether the member to be replaced runs.
+/// [`kassa_protocols::members::Members::towards`]. `is_replaced_up` says whether the member to be replaced runs, and
+/// `is_urgent` whether that member [cannot wait](Plan::cannot_wait).
 fn can_replace(
     staying: impl Iterator<Item = PodId>,
     is_replaced_up: bool,
+    is_urgent: bool,
     is_up: impl Fn(PodId) -> bool,
 ) -> bool {
     let members = staying.map(is_up).chain([is_replaced_up]);
     let (up, all) = members.fold((0, 0_usize), |(up, all), is_up| (up + usize::from(is_up), all + 1));
-    up == all || up > if is_replaced_up { all.div_ceil(2) } else { all / 2 }
+    up == all || up > if is_replaced_up && !is_urgent { all.div_ceil(2) } else { all / 2 }
 }
 
 #[cfg(test)]

@@ -60,8 +60,29 @@ impl Plan {
     /// Whether the two pods fail together.
     #[must_use]
     pub fn share_zone(&self, one: PodId, other: PodId) -> bool {
-        let first_pod = |pod: PodId| self.zones.first_pods.get(usize::from(pod.0)).copied().unwrap_or(pod);
-        first_pod(one) == first_pod(other)
+        self.first_in_zone(one) == self.first_in_zone(other)
+    }
+
+    /// The lowest-numbered pod in the zone of `pod`, which stands for that zone.
+    #[must_use]
+    pub fn first_in_zone(&self, pod: PodId) -> PodId {
+        self.zones.first_pods.get(usize::from(pod.0)).copied().unwrap_or(pod)
+    }
+
+    /// Whether `pod` leaves a cluster with zones. A zone may be down for longer than such a pod is allowed to run.
+    #[must_use]
+    pub fn cannot_wait(&self, pod: PodId) -> bool {
+        !self.is_wanted(pod) && self.has_zones() && !breaks::is("leaver-waits-for-zone")
+    }
+
+    /// Whether half of the pods that never leave share a zone, and `pod` is in another.
+    #[must_use]
+    pub fn may_outlive_first_pods(&self, pod: PodId) -> bool {
+        let replicas = self.replicas();
+        let first_pods = || (0..).take(replicas).map(PodId);
+        let has_half =
+            |one| 2 * first_pods().filter(|&other| self.share_zone(one, other)).count() >= replicas;
+        self.has_zones() && first_pods().any(|first| has_half(first) && !self.share_zone(first, pod))
     }
 
     /// Whether `pod`, which runs in `zone`, has to report that. In a cluster without zones, no pod reports anything.

@@ -31,7 +31,7 @@ impl EventLoop {
         self.published_at = Some(now);
         self.links.remember(self.node.timelines().clone());
         self.links.expect(&self.node.peers());
-        self.links.name_voters(&self.node.voters_by_zone());
+        self.links.name_voters(&self.node.named_voters());
         // Record the cluster level on this disk, if it is not there yet. `kassa upgrade` normally does that, but skips pods that
         // have left the cluster and still run.
         self.mark(self.node.level());

@@ -92,7 +92,7 @@ impl Start {
             return Err(fail::refused(why.to_string()).into());
         }
         let hello = Hello {
-            terms: hello.terms.at(pod.identity.level).with_voters(&recovered.voters_by_zone()),
+            terms: hello.terms.at(pod.identity.level).with_voters(&recovered.named_voters()),
             formed: Some(Formed { replaced, ..formed }),
             timelines: recovered.timelines(),
             ..hello

@@ -156,25 +156,33 @@ fn a_scale_down_onto_a_lost_zone_can_be_taken_back() {
     steps.done(2, Op::Scale(5.into()));
 }
 
+/// Scales down to `size` while the pods `lost` are down, until the status of pod 1 shows `has_ended`. Then kills the leaving pods.
+fn shrinks_without(zones: &[u8], lost: &[usize], size: u8, has_ended: impl Fn(Status) -> bool) {
+    let mut steps = settled(&Scenario { shards: 4, ..in_zones(zones, zones.len()) });
+    lost.iter().for_each(|&pod| steps.kill(pod));
+    steps.run(1_000);
+    steps.done(1, Op::Scale(size.into()));
+    let ends = (0..300).any(|_| {
+        steps.run(100);
+        has_ended(steps.nodes[1].status())
+    });
+    assert!(ends, "the scale-down waits for {lost:?}");
+    (size.into()..zones.len()).for_each(|pod| steps.kill(pod));
+    steps.run(1_000);
+    steps.done(1, Op::Scale(size.into()));
+    steps.done(1, Op::CreateUser);
+}
+
 #[test]
 fn a_scale_down_ends_while_a_zone_is_down() {
-    for (zones, lost, size) in [(&[0, 1, 2, 0, 1, 2][..], &[0, 3][..], 5), (&[0, 0, 0, 1, 2], &[0], 3)] {
-        let mut steps = settled(&Scenario { shards: 4, ..in_zones(zones, zones.len()) });
-        lost.iter().for_each(|&pod| steps.kill(pod));
-        steps.run(1_000);
-        steps.done(1, Op::Scale(pod_id(size).0.into()));
-        for pod in size..zones.len() {
-            let may_stop = (0..300).any(|_| {
-                steps.run(100);
-                !steps.nodes[pod].status().plan.is_needed(pod_id(pod).0)
-            });
-            assert!(may_stop, "p{pod} waits for {lost:?}");
-            steps.kill(pod);
-        }
-        steps.run(1_000);
-        steps.done(1, Op::Scale(pod_id(size).0.into()));
-        steps.done(1, Op::CreateUser);
-    }
+    shrinks_without(&[0, 1, 2, 0, 1, 2], &[0, 3], 5, |it| !it.plan.is_needed(5));
+}
+
+#[test]
+fn two_leaving_voters_of_three_are_replaced_while_the_third_is_down() {
+    shrinks_without(&[0, 0, 0, 1, 2], &[0], 3, |Status { plan, .. }| {
+        plan.deciding.iter().all(|&pod| pod < 3) && plan.moving == 0 && plan.held[&1] + plan.held[&2] == 16
+    });
 }
 
 /// The voters are pods 0, 3 and 4. Payment is on the first three pods, and stock on the last three.

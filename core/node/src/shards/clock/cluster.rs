@@ -75,8 +75,8 @@ struct Agreement {
 #[derive(Default)]
 pub struct ClusterClock {
     me: PodId,
-    /// The pods that the cluster consists of, as far as this pod knows.
-    pods: Vec<PodId>,
+    /// The pods that the cluster consists of, as far as this pod knows, each with the first pod of its zone.
+    pods: Vec<(PodId, PodId)>,
     /// The last reading of each pod's wall clock.
     readings: BTreeMap<PodId, Reading>,
     agreement: Option<Agreement>,
@@ -96,7 +96,7 @@ impl ClusterClock {
         Self { me, ..Self::default() }
     }
 
-    pub fn set_pods(&mut self, pods: Vec<PodId>) {
+    pub fn set_pods(&mut self, pods: Vec<(PodId, PodId)>) {
         self.pods = pods;
     }
 
@@ -129,8 +129,10 @@ impl ClusterClock {
         heard.sort_unstable();
         // To size the majority, count every pod that has sent its clock, and every known pod that has not. `self.pods` alone may
         // lack pods that have just joined.
-        let unheard = self.pods.iter().filter(|pod| !self.readings.contains_key(pod)).count();
+        let unheard = self.pods.iter().filter(|(pod, _)| !self.readings.contains_key(pod)).count();
         let half = if breaks::is("silent-clocks-ignored") { heard.len() } else { heard.len() + unheard } / 2;
+        // A lost zone may have had half of the pods or more. All remaining clocks together then count as a majority.
+        let half = if heard.len() <= half && self.lacks_one_zone() { heard.len() - 1 } else { half };
         let has_waited = now.since(*self.first_tick_at.get_or_insert(now)) >= PEERS_AWAITED;
         let goes_alone = commits_alone && has_waited && !breaks::is("lone-pod-has-no-clock");
 
@@ -142,6 +144,15 @@ impl ClusterClock {
             let reached_by_majority = (heard.len() > half).then(|| heard[0]);
             self.time = Some(self.without_majority(now, reached_by_majority));
         }
+    }
+
+    /// Whether the silent pods all share a zone, and clocks of several zones are heard. One zone may be one machine, with one clock.
+    fn lacks_one_zone(&self) -> bool {
+        let span_zones = |are_heard: bool| {
+            let mut pods = self.pods.iter().filter(|(pod, _)| self.readings.contains_key(pod) == are_heard);
+            pods.next().is_some_and(|(_, first)| pods.any(|(_, zone)| zone != first))
+        };
+        span_zones(true) && !span_zones(false) && !breaks::is("clock-needs-lost-zone")
     }
 
     fn agree_on(&mut self, now: Time, time: ClusterTime) {
@@ -188,8 +199,12 @@ mod tests {
 
     impl Pod {
         fn of(pods: u8) -> Self {
+            Self::in_zones(0..pods)
+        }
+
+        fn in_zones(zones: impl IntoIterator<Item = u8>) -> Self {
             let mut clock = ClusterClock::new(PodId(0));
-            clock.set_pods((0..pods).map(PodId).collect());
+            clock.set_pods((0..).map(PodId).zip(zones.into_iter().map(PodId)).collect());
             Self { clock, ledger: None, commits_alone: false }
         }
 
@@ -232,6 +247,20 @@ mod tests {
     #[test]
     fn an_old_ledger_time_does_not_hold_back_a_majority() {
         assert_eq!(Pod { ledger: Some(100), ..Pod::of(3) }.hears(0, &[500, 700]), Some((500, 700, false)));
+    }
+
+    #[test]
+    fn all_clocks_outside_a_lost_zone_count_as_a_majority() {
+        let starts =
+            |zones: [u8; 4], walls: &[u64]| Pod { ledger: Some(100), ..Pod::in_zones(zones) }.hears(0, walls);
+        assert_eq!(starts([0, 1, 2, 2], &[500, 502]), Some((500, 502, true)));
+        assert_eq!(starts([0, 1, 2, 2], &[9_000, 500]), Some((500, 9_000, false)));
+        assert_eq!(
+            starts([0, 1, 2, 1], &[500, 500]),
+            Some((100, 500, false)),
+            "pods of two zones are silent"
+        );
+        assert_eq!(starts([0, 0, 2, 2], &[500, 500]), Some((100, 500, false)), "one zone is heard");
     }
 
     #[test]

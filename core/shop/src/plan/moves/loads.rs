@@ -178,7 +178,8 @@ impl<'a> Loads<'a> {
         is_up: &dyn Fn(PodId) -> bool,
     ) -> Option<Move> {
         let can_go = |&from: &PodId| {
-            can_replace(wanted.iter().copied().filter(|&pod| pod != from), is_up(from), is_up)
+            let staying = wanted.iter().copied().filter(|&pod| pod != from);
+            can_replace(staying, is_up(from), self.plan.cannot_wait(from), is_up)
         };
         // In a tie, the preferred leader stays.
         let moves = wanted.iter().copied().rev().filter(can_go).filter_map(|from| {

@@ -148,11 +148,12 @@ impl Cluster {
         true
     }
 
-    /// Ends the oldest move, unless a pod that is to hold the shard is down.
+    /// Ends the oldest move, unless it waits for a pod that is down.
     fn end_move(&mut self) -> bool {
         let Some(shard) = self.moving.pop_front() else { return false };
         let holding = self.plan.shards[&shard].clone();
-        if holding.wanted.iter().all(|&pod| self.is_up(pod)) {
+        let is_urgent = holding.spare().any(|pod| self.is_up(pod) && self.plan.cannot_wait(pod));
+        if holding.wanted.iter().all(|&pod| self.is_up(pod) || is_urgent && Some(pod) != holding.newest()) {
             self.plan.placed(&mut self.view, shard, &holding.members());
         }
         for pod in holding.spare() {

@@ -9,6 +9,7 @@ import { kassa } from "./kassa.js";
 import { sumOf } from "./money.js";
 import { alertStaff } from "./staff.js";
 import { hasFailed, kassaIdOf, stripe } from "./stripe.js";
+import { surplusOf } from "./surplus.js";
 
 /** A dispute or a dashboard refund. `amount` is what it costs the shop at present, in Stripe's unit and without fees. */
 type Withdrawal = { id: string; amount: number; reason: string };
@@ -55,18 +56,19 @@ function* correctionsOf(order: Order, payment: string, refunds: Stripe.Refund[],
   const standing = order.refunds.filter(({ voided }) => !voided);
   const recordsOf = (withdrawal: string) => standing.filter(({ reference }) => reference === withdrawal);
   const recorded = (withdrawal: string) => toStripeAmount(sumOf(recordsOf(withdrawal).map(({ amount }) => amount)), currency);
-  const fromDashboard = refunds.filter((refund) => !kassaIdOf(refund));
-  const withdrawals = [...fromDashboard.map(ofDashboardRefund), ...disputes];
+  // After a restore, staff may have recorded one of the shop's own refunds as settled. Its failure counts like that of a dashboard refund.
+  const settled = refunds.filter((refund) => !kassaIdOf(refund) || (hasFailed(refund) && recorded(refund.id) > 0));
+  const withdrawals = [...settled.map(ofDashboardRefund), ...disputes];
   const isDisputed = disputes.some(({ amount }) => amount > 0);
 
   for (const record of standing) {
     const attempts = refunds.filter((refund) => kassaIdOf(refund) === record.id);
     if (!attempts[0] || !attempts.every(hasFailed)) continue;
-    alertStaff(payment, describeFailedRefund(order, attempts[0], record, isDisputed));
+    alertStaff(payment, describeFailedRefund(order, attempts[0], record, isDisputed, surplusOf(order, refunds)));
     // The customer may have spent the wallet's part. A void would then succeed only later, perhaps from the credit with which staff have repaid.
     if (record.wallet_amount === "0") yield () => kassa.voidRefundByRef(ref, record.id, { reason: "Stripe could not pay the card", if_version });
   }
-  for (const failed of fromDashboard.filter(hasFailed)) {
+  for (const failed of settled.filter(hasFailed)) {
     const isVoided = order.refunds.some(({ reference }) => reference === failed.id) && recorded(failed.id) === 0;
     if (!isVoided) alertStaff(payment, describeFailedRefund(order, failed, undefined, isDisputed));
   }

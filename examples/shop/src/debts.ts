@@ -2,16 +2,22 @@
 
 import type { Order, Refund } from "kassa-client";
 import type Stripe from "stripe";
-import { formatStripeAmount } from "./currencies.js";
+import { formatStripeAmount, toStripeAmount } from "./currencies.js";
 import { hasFailed } from "./stripe.js";
 
 /** `record` is the refund in kassa that the shop has sent to Stripe. A dashboard refund has none. */
-export function describeFailedRefund({ ref, currency }: Order, failed: Stripe.Refund, record: Refund | undefined, isDisputed: boolean): string {
+export function describeFailedRefund({ ref, currency }: Order, failed: Stripe.Refund, record: Refund | undefined, isDisputed: boolean, surplus = 0): string {
   const debt = record ? `${record.amount} ${currency} with a tax of ${record.tax}` : formatStripeAmount(failed.amount, currency);
   const sentences = [`refund ${record?.id ?? failed.id} has not reached the card.`];
   // The dispute gives the customer the same money.
   if (isDisputed || failed.failure_reason === "charge_for_pending_refund_disputed") sentences.push("Repay disputed money only if the dispute is won.");
   sentences.push(`Order ${ref} owes ${debt}, less what a dispute or staff have already given back.`);
+  // The shop sends less than the record if a surplus covers the rest. That surplus may have failed too by now.
+  const paid = record ? Math.min(surplus, toStripeAmount(record.external_amount, currency) - failed.amount) : 0;
+  if (paid > 0) {
+    sentences.push(`Also deduct ${formatStripeAmount(paid, currency)}, which the card already got from a refund that kassa has lost.`);
+    sentences.push("After the void, first record that part as settled, with the lost refund's id at Stripe as the reference.");
+  }
   if (record && record.wallet_amount !== "0") {
     sentences.push(`Top up the wallet's part of ${record.wallet_amount} ${currency}, void the refund, refund what is owed, and take the top-up back.`);
   } else {

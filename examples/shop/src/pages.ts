@@ -35,7 +35,7 @@ const sumRow = (label: string, amount: string, currency?: string) => html`<tr><t
 const LINES_HEAD = html`<thead><tr><th>Item</th><th>Quantity</th><th class="amount">Price</th><th class="amount">Sum</th></tr></thead>`;
 
 function badge({ state, replaced_by, refunds }: Order) {
-  if (refunds.some(({ id }) => id === CARD_FAILED)) return html`<span class="badge released">Payment failed</span>`;
+  if (refunds.some(({ id }) => id.startsWith(CARD_FAILED))) return html`<span class="badge released">Payment failed</span>`;
   return html`<span class="badge ${state}">${replaced_by ? "Changed" : STATES[state]}</span>`;
 }
 

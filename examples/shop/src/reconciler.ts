@@ -19,8 +19,12 @@ const FILE = `${STATE_DIR}/reconciler.json`;
 /**
  * A refund with a wallet's part is `order.credited`, and may have a card's part too.
  * A correction is checked again, since Stripe may have changed while the correction was on its way.
+ * A shipment's void may reopen an order whose card was never charged.
  */
-const ORDER_EVENTS = ["kassa.order.paid", "kassa.order.refunded", "kassa.order.credited", "kassa.order.refund_settled", "kassa.order.refund_voided"];
+const ORDER_EVENTS = [
+  "kassa.order.paid", "kassa.order.refunded", "kassa.order.credited",
+  "kassa.order.refund_settled", "kassa.order.refund_voided", "kassa.order.shipment_voided",
+];
 /** An event may show up in Stripe's list after a newer one, so each reading starts this much before the newest known event. */
 const OVERLAP_SECONDS = 300;
 /** `has_more` stays true while a shard of kassa is down, so even the next page waits a moment. */

@@ -7,7 +7,8 @@ import { formatStripeAmount, toStripeAmount } from "./currencies.js";
 import { kassa } from "./kassa.js";
 import { CARD_FAILED } from "./shop.js";
 import { alertStaff } from "./staff.js";
-import { hasFailed, isRefusedByStripe, kassaIdOf, stripe } from "./stripe.js";
+import { isRefusedByStripe, kassaIdOf, stripe } from "./stripe.js";
+import { findInOrder, reportMismatches, surplusOf } from "./surplus.js";
 
 /** Pays those of the order's refunds that Stripe does not have yet. kassa itself has paid each refund's `wallet_amount`. */
 export async function payRefunds(order: Order, payment: string, atStripe: Stripe.Refund[]): Promise<void> {
@@ -15,7 +16,8 @@ export async function payRefunds(order: Order, payment: string, atStripe: Stripe
   const sent = atStripe.filter(kassaIdOf);
   // Another call may have paid a refund that is newer than `order`.
   if (sent.some((refund) => !findInOrder(order, refund))) order = await kassa.getOrderByRef(order.ref);
-  let surplus = reportSurplus(order, payment, sent);
+  reportMismatches(order, payment, sent);
+  let surplus = surplusOf(order, sent);
   for (const { id, external_amount } of order.refunds) {
     if (sent.some((refund) => kassaIdOf(refund) === id)) continue;
     const due = toStripeAmount(external_amount, order.currency);
@@ -33,25 +35,6 @@ export async function payRefunds(order: Order, payment: string, atStripe: Stripe
   }
 }
 
-const findInOrder = (order: Order, refund: Stripe.Refund) => order.refunds.find(({ id }) => id === kassaIdOf(refund));
-
-/**
- * Alerts staff to each paid refund that the order lacks or has with another amount, as after a restore of kassa.
- * Returns the amount that the card has got beyond what the order records for the paid refunds.
- */
-function reportSurplus(order: Order, payment: string, sent: Stripe.Refund[]): number {
-  const format = (amount: number) => formatStripeAmount(amount, order.currency);
-  let surplus = 0;
-  for (const refund of sent) {
-    const recorded = findInOrder(order, refund);
-    const [paid, due] = [hasFailed(refund) ? 0 : refund.amount, toStripeAmount(recorded?.external_amount ?? "0", order.currency)];
-    if (recorded && (paid === due || hasFailed(refund))) continue;
-    alertStaff(payment, `Stripe has paid ${format(paid)} for refund ${kassaIdOf(refund)}, but order ${order.ref} ${recorded ? `records ${format(due)}` : "lacks that refund"}`);
-    surplus += paid - due;
-  }
-  return Math.max(surplus, 0);
-}
-
 async function refundCard(payment: string, id: string, amount: number) {
   // A refund's id may have characters that an HTTP header cannot carry.
   const idempotencyKey = `${payment}-${createHash("sha256").update(id).digest("hex")}`;
@@ -60,9 +43,11 @@ async function refundCard(payment: string, id: string, amount: number) {
 }
 
 /** The order is paid in kassa, but its card can never be captured. Puts the units on sale again, and gives the wallet its part back. */
-export async function undoSale({ ref }: Order, payment: string): Promise<void> {
+export async function undoSale({ ref, voided_shipments }: Order, payment: string): Promise<void> {
+  // A shipment's void leaves more units to cancel, which takes a refund with a new id.
+  const id = voided_shipments.length > 0 ? `${CARD_FAILED}-${voided_shipments.length}` : CARD_FAILED;
   try {
-    await kassa.refundOrderByRef(ref, CARD_FAILED, { unshipped: true, reason: "the card could not be charged" });
+    await kassa.refundOrderByRef(ref, id, { unshipped: true, reason: "the card could not be charged" });
   } catch (error) {
     if (!isRefused(error, "already_shipped")) throw error;
   }

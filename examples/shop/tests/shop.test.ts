@@ -45,6 +45,17 @@ async function sell() {
   return { ...sale, books };
 }
 
+/** A paid order that lacks a paid refund of €3, as after a restore. `record` adds a refund, and settles the payment. */
+async function loseRefund() {
+  const sale = await sell();
+  const lost = await stripe.refunds.create({ payment_intent: sale.payment, amount: 300, metadata: { kassa_refund: "lost" } });
+  async function record(id: string, refund: { amount: string; settled?: boolean; reference?: string }) {
+    await kassa.refundOrderByRef(sale.order.ref, id, { ...refund, reason: "test" });
+    await settle(sale.payment);
+  }
+  return { ...sale, lost, record };
+}
+
 async function alertsOfSettling(t: TestContext, payment: string) {
   const { mock } = t.mock.method(console, "error", () => {});
   await settle(payment);
@@ -96,6 +107,22 @@ test("staff hear of a parcel that left before its authorization expired", async 
   assert.match(await alertsOfSettling(t, payment), /owes 8 EUR/);
 });
 
+test("the units of a voided shipment are cancelled if the card was never charged", async () => {
+  const { sku, order, payment } = await hold();
+  await capture(order, payment);
+  await kassa.shipOrderByRef(order.ref, "parcel", { lines: [{ line: 0, quantity: 1 }] });
+  await stripe.paymentIntents.cancel(payment);
+  await settle(payment);
+  const running = await startShop({ STRIPE_POLL_SECONDS: "3600" });
+  await eventually(async () => assert.ok(running.logSoFar().includes(`${payment}: the card could not be charged`)));
+  await kassa.voidShipmentByRef(order.ref, "parcel", { reason: "test" });
+  await eventually(async () => assert.equal((await shop.findItems([sku]))[0]?.available, 2));
+  await running.kill();
+  await settle(payment);
+  const { refunds, refunded } = await kassa.getOrderByRef(order.ref);
+  assert.deepEqual([refunds.map(({ id }) => id), refunded], [["card-failed", "card-failed-1"], "10"]);
+});
+
 test("the card's part of a refund is paid once, also when Stripe has forgotten the key", async (t) => {
   const { order, payment } = await hold();
   await settle(payment);
@@ -122,6 +149,29 @@ test("a refund that kassa has lost is reported, and is not paid again under a ne
     await settle(payment);
     assert.deepEqual((await cardRefunds(payment)).sort(), [lost, rest]);
     t.mock.reset();
+  }
+});
+
+test("a lost refund that is settled under Stripe's id covers no later refund, and is voided if it fails", async (t) => {
+  const { order, payment, books, lost, record } = await loseRefund();
+  await record("unmatched", { amount: "3", settled: true });
+  await record("later", { amount: "2" });
+  assert.match(await alertsOfSettling(t, payment), new RegExp(`${lost.id}.*lacks that refund`));
+  await kassa.voidRefundByRef(order.ref, "unmatched", { reason: "test" });
+  await record("again", { amount: "3", settled: true, reference: lost.id });
+  assert.deepEqual([await alertsOfSettling(t, payment), (await cardRefunds(payment)).sort()], ["", [200, 300]]);
+  await failRefund(lost);
+  assert.match(await alertsOfSettling(t, payment), /owes 3 EUR/);
+  assert.deepEqual([await books(), await alertsOfSettling(t, payment)], [["voided", "0", "voided"], ""]);
+});
+
+test("the alert about a failed refund names the part that a lost refund has paid", async (t) => {
+  for (const bothFail of [false, true]) {
+    const { payment, lost, record } = await loseRefund();
+    await record("more", { amount: "5" });
+    await failRefund((await refundsAtStripe(payment)).find(({ amount }) => amount === 200)!);
+    if (bothFail) await failRefund(lost);
+    assert.match(await alertsOfSettling(t, payment), bothFail ? /owes 5 EUR.*given back. Refund/ : /owes 5 EUR.*Also deduct 3 EUR/);
   }
 });
 

@@ -2,7 +2,7 @@
 //!
 //! The loop has its own thread. It waits for its inbox, for timers and for the disk, but never for the network. Everything that
 //! arrives during one round forms the next round, so more load makes rounds larger instead of queues longer. If the disk takes
-//! milliseconds to sync, the loop goes on with further rounds meanwhile.
+//! milliseconds to sync, or a round has logged much, the loop goes on with further rounds during the sync.
 
 mod effects;
 mod inputs;
@@ -44,7 +44,7 @@ const INPUTS_MAX: usize = 4_096;
 /// After a round without inputs, the loop sleeps at least this long, even if the node's next timer is due. Otherwise the loop
 /// could spin.
 const SLEEP_MIN: Span = Span(200);
-/// How long the loop pauses between two rounds while another thread syncs the log.
+/// How long the loop pauses between two rounds while another thread syncs the log to a slow disk.
 ///
 /// The pause lets requests collect into a batch, as they do when the loop waits for a sync itself. Otherwise nearly every request
 /// would get its own round, log entries and network writes.
@@ -211,7 +211,8 @@ impl EventLoop {
     /// Whenever a background sync of the log finishes meanwhile, sends the messages that were held back for that sync.
     fn sleep(&mut self, timer: Instant) -> Option<Event> {
         if self.writer.is_logging() {
-            self.sleep_once(false, timer.min(Instant::now() + COLLECT_FOR));
+            let pause = if self.writer.has_slow_syncs() { COLLECT_FOR } else { Duration::ZERO };
+            self.sleep_once(false, timer.min(Instant::now() + pause));
         }
         while self.own_frames.is_empty() {
             match self.sleep_once(true, timer) {

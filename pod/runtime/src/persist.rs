@@ -1,8 +1,8 @@
 //! Writes a *commit* to the disk: the log record of one round of the event loop, and any changes to the tables. A running pod
 //! writes its stores only here.
 //!
-//! On a fast disk, the event loop writes the log record itself. On a slower disk, a background thread (the log's thread) writes
-//! the record while the loop goes on. A second background thread writes the tables, one store after the other.
+//! The event loop writes a small log record to a fast disk itself. In all other cases, a background thread (the log's thread)
+//! writes the record while the loop goes on. A second background thread writes the tables, one store after the other.
 
 mod log;
 
@@ -22,6 +22,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+
+/// A log record of this size is synced in the background even on a fast disk. A round that logs so much takes a millisecond or
+/// more, so waking two threads adds little to its cost.
+const LARGE_RECORD_BYTES: usize = 4 << 10;
 
 /// How long the write to each store took.
 type Written = Result<Vec<(&'static str, Duration)>, CommitError>;
@@ -113,9 +117,16 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether the log should be synced in the background ([`Self::begin`]) instead of blocking the event loop
-    /// ([`Self::persist`]). That pays off unless recent syncs were very fast.
-    pub(crate) fn is_worth_overlapping(&self) -> bool {
+    /// Whether the round's log record should be synced in the background ([`Self::begin`]) instead of blocking the event loop
+    /// ([`Self::persist`]).
+    ///
+    /// While the log's thread is busy, small records go there too. Otherwise the loop would wait for the earlier sync after all.
+    pub(crate) fn is_worth_overlapping(&self, commit: Option<&Commit>) -> bool {
+        let is_large = commit.is_some_and(|commit| commit.record.len() >= LARGE_RECORD_BYTES);
+        is_large || self.is_logging() || self.has_slow_syncs()
+    }
+
+    pub(crate) fn has_slow_syncs(&self) -> bool {
         self.recent_syncs.are_worth_overlapping()
     }
 
@@ -326,6 +337,19 @@ mod tests {
         }
         writer.close();
         assert!(open(directory.path()).records.iter().map(|(position, _)| *position).eq(1..=29));
+    }
+
+    #[test]
+    fn a_fast_disk_overlaps_a_large_record_and_the_rounds_during_its_sync() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = Writer::start(open(directory.path()), SlowDisk::default()).unwrap();
+        let small = commit(2, Vec::new(), true);
+        let large = Commit { record: vec![0; LARGE_RECORD_BYTES].into(), ..commit(1, Vec::new(), true) };
+        assert!(!writer.is_worth_overlapping(Some(&small)) && !writer.is_worth_overlapping(None));
+        assert!(writer.is_worth_overlapping(Some(&large)));
+        writer.begin(large);
+        assert!(writer.is_worth_overlapping(Some(&small)) && writer.is_worth_overlapping(None));
+        writer.close();
     }
 
     #[test]

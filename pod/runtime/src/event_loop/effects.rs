@@ -33,7 +33,8 @@ impl EventLoop {
         }
         let copied = failpoint::ENABLED && self.node.held_messages().any(acknowledges_chunk);
         hit_if(copied, "copy.before-switch");
-        self.write(commit, !self.writer.is_worth_overlapping() || self.node.must_wait_for_disk(now));
+        let waits = !self.writer.is_worth_overlapping(commit.as_ref()) || self.node.must_wait_for_disk(now);
+        self.write(commit, waits);
         hit_if(copied, "copy.after-switch");
         self.send_released();
     }

@@ -8,7 +8,7 @@ use super::key_hash;
 use crate::breaks;
 use fastbloom::{AtomicBloomFilter, BloomFilter};
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, Seek, Write};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
@@ -16,7 +16,6 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 /// The file holds little-endian 64-bit words: the last batch covered, the spare capacity, the number of hashes, the
 /// filter's bits, and a checksum.
 pub const FILE: &str = "filter";
-const TEMPORARY: &str = "filter.new";
 const PIECE_WORDS: usize = 32 << 10;
 /// Keys are inserted in batches of this size. Setting a bit usually misses the processor's cache, and a tight loop
 /// without atomics lets those misses overlap.
@@ -76,17 +75,19 @@ impl Saved {
     }
 }
 
-/// Replaces the file in `dir` by a filter that knows all batches up to `commit`.
+/// Overwrites the file in `dir` with a filter that knows all batches up to `commit`.
+///
+/// The file is written in place, so that a busy store's saves share one write to the disk. ext4 writes a file out at once if it
+/// replaces another or was emptied first, and the log's syncs would wait for those megabytes. If a crash interrupts the write,
+/// the checksum fails.
 pub(super) fn write(dir: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize) -> io::Result<()> {
-    let temporary = dir.join(TEMPORARY);
-    let written =
-        write_words(&temporary, filter, commit, room).and_then(|()| fs::rename(&temporary, dir.join(FILE)));
-    // Remove the partial file, since the disk may be full.
-    written.inspect_err(|_| drop(fs::remove_file(&temporary)))
+    // Remove a partial file, since the disk may be full.
+    write_words(&dir.join(FILE), filter, commit, room).inspect_err(|_| drop(remove(dir)))
 }
 
 fn write_words(path: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize) -> io::Result<()> {
-    let (mut file, mut checksum) = (File::create(path)?, checksum());
+    let mut file = File::options().write(true).create(true).truncate(false).open(path)?;
+    let mut checksum = checksum();
     let mut piece = [commit, room as u64, filter.num_hashes().into()].map(u64::to_le_bytes).to_vec();
     for words in filter.as_slice().chunks(PIECE_WORDS) {
         piece.extend(words.iter().map(|word| word.load(Relaxed).to_le_bytes()));
@@ -94,7 +95,9 @@ fn write_words(path: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize
         file.write_all(piece.as_flattened())?;
         piece.clear();
     }
-    file.write_all(&checksum.digest().to_le_bytes())
+    file.write_all(&checksum.digest().to_le_bytes())?;
+    let end = file.stream_position()?;
+    file.set_len(end)
 }
 
 /// Deletes an unusable saved filter. Otherwise it could look valid later, once the store reaches its batch number.
@@ -212,6 +215,22 @@ mod tests {
         bytes[512..1_024].fill(0);
         fs::write(dir.path().join(FILE), bytes).unwrap();
         assert!(!starts_with_saved_filter(dir.path()));
+    }
+
+    #[test]
+    fn a_filter_is_read_only_if_it_has_replaced_the_older_one_completely() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let save = |bits, commit| {
+            super::write(dir, &AtomicBloomFilter::with_num_bits(bits).hashes(1), commit, 0).unwrap();
+            fs::read(dir.join(FILE)).unwrap()
+        };
+        let (older, newer) = (save(8_192, 1), save(4_096, 2));
+        assert_eq!(Saved::read(dir).map(|it| (it.commit, it.filter.num_bits())), Some((2, 4_096)));
+        for written in 1..=newer.len() {
+            fs::write(dir.join(FILE), [&newer[..written], &older[written..]].concat()).unwrap();
+            assert!(Saved::read(dir).is_none(), "a crash after {written} bytes");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Purchases a second of 3, 6, 9 and 12 pods, each of which gets the same small share of a processor, as if it had a slow machine of
 # its own. Needs root for the cgroups, nginx and jq. With PICTURE it also draws them, which needs matplotlib.
-#   [ROUNDS=10] [SIZES='3 6 9 12'] [PERCENT=11] [PICTURE=docs/images/scale-out.png] benches/scale-out.sh [KASSA [PORT]]
+#   [ROUNDS=10] [SIZES='3 6 9 12'] [ZONES=3] [PERCENT=11] [PICTURE=docs/images/scale-out.png] benches/scale-out.sh [KASSA [PORT]]
 # shellcheck source=tests/faults/lib.sh
 . "$(dirname "$0")/../tests/faults/lib.sh"
 percent=${PERCENT:-11}
@@ -52,7 +52,7 @@ counts() { statuses "$1" | jq '(map(.cost.frames) | add), (map(.cost.fsyncs) | a
 
 measure() {
   local pods=$1 before after first_counts last_counts counted_from counted_to
-  UP_PODS=$pods start_behind_nginx
+  UP_PODS=$pods UP_ZONES=${ZONES:-3} start_behind_nginx
   eventually is_even "$pods"
   clients_begin --orders purchases --clients $((CLIENTS_A_POD * pods))
   for pod in $(seq 0 $((pods - 1))); do limit "$pod"; done

@@ -38,11 +38,12 @@ start() {
   for pod in 0 1 2; do eventually ready "$pod"; done
 }
 
-# UP_PODS=9 starts so many pods.
+# UP_PODS=9 starts so many pods, and UP_ZONES=3 puts them into so many zones.
 start_behind_nginx() {
   : >"$work/up"
   shop=http://127.0.0.1:$((port - 100))
-  PATH=$PATH:/usr/sbin "$kassa" up --data "$data" --http-port "$port" --nginx $((port - 100)) ${UP_PODS:+--pods "$UP_PODS"} >"$work/up" 2>&1 &
+  PATH=$PATH:/usr/sbin "$kassa" up --data "$data" --http-port "$port" --nginx $((port - 100)) ${UP_PODS:+--pods "$UP_PODS"} \
+    ${UP_ZONES:+--zones "$UP_ZONES"} >"$work/up" 2>&1 &
   up=$!
   eventually grep 'is ready' "$work/up"
 }

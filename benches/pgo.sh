@@ -23,12 +23,12 @@ done
 # With a target, cargo builds its build scripts without these flags.
 build() { RUSTFLAGS="${RUSTFLAGS:-} $1" cargo build --locked --profile dist --bin kassa --target "$host"; }
 
-buy() {
-  echo "  kassa bench $*"
-  clients_begin --overwrite "$@"
-  sleep 8
-  clients_end >/dev/null
+run() {
+  echo "  kassa $*"
+  "$kassa" "$@" >/dev/null 2>"$work/errors" || fail "kassa $1 has failed: $(cat "$work/errors")"
 }
+# A fast machine may sell all carts of a batch before the time is up. The load then ends early, which does no harm.
+buy() { run bench --url "$shop" --seconds 6 --overwrite "$@"; }
 
 echo '1/4: building kassa with counters'
 rm -rf "$out/counts"
@@ -36,23 +36,25 @@ build "-Cprofile-generate=$out/counts"
 set -- "$target/$host/dist/kassa" "${PORT:-18000}"
 . tests/faults/lib.sh
 
-# Code that does not run here becomes small instead of fast. So the load has all that a cluster spends much time on.
+# Code that does not run here becomes small instead of fast. So the load has all that a pod or a command spends much time on.
 echo '2/4: counting under load'
 KASSA_CLUSTER_LEADERS=gathered start
 buy --orders purchases --clients 64
 buy --orders purchases --clients 256 --merge 128
 buy --orders holds
-buy --clients 64 --count 500000
-buy --clients 256 --count 500000 --skew one
+buy --clients 64 --count 100000
+buy --clients 256 --count 100000 --skew one
 buy --orders live --mix checkout=4,edit=1,read=4
+run backup "$work/backup" --data "$data"
+run export orders --data "$data"
+run export entries --data "$data"
+# A restore ends with an audit.
+run restore "$work/backup" --into "$work/restored" --pods 1
 stop
-KASSA_CLUSTER_LEADERS=spread start
+KASSA_CLUSTER_LEADERS=spread start --tls
 buy --orders purchases
-buy --orders changed --count 100000
-for pods in 4 3; do
-  echo "  kassa scale $pods"
-  "$kassa" scale "$pods" --wait --data "$data" >/dev/null 2>&1 || fail "the cluster does not go to $pods pods"
-done
+buy --orders changed --count 20000
+run scale 4 --wait --data "$data"
 stop
 
 echo '3/4: building kassa by the counts'

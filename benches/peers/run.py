@@ -120,6 +120,17 @@ class Bulk(Kassa):
         return super().load(clients, items, "--merge", 128)
 
 
+class Pgo(Kassa):
+    """The binary of a release, which is optimized by profile."""
+
+    def program(self):
+        return args.pgo
+
+
+class PgoBulk(Pgo, Bulk):
+    pass
+
+
 class Nothing(Kassa):
     def load(self, clients, _items):
         return self.wrk(clients, f"http://127.0.0.1:{self.port}/healthz")
@@ -191,6 +202,8 @@ class Etcd(System):
 SYSTEMS = {
     "kassa": Kassa,
     "bulk": Bulk,
+    "pgo": Pgo,
+    "pgo-bulk": PgoBulk,
     "holds": Holds,
     "released": Released,
     "no-nginx": NoNginx,
@@ -235,31 +248,32 @@ def measure(names):
 
 
 def show(results):
-    bases = [base for base in ("kassa", "bulk") if base in args.only and args.rounds >= 5]
-    titles = "".join(f" {f'times {base} (95 %)':21} |" for base in bases)
+    bases = [base for base in ("kassa", "bulk", "tigerbeetle") if (args.cases[0], base) in results and args.rounds >= 5]
+    titles = "".join(f" {f'times {base} (95 %)':24} |" for base in bases)
     print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms | cores busy |{titles}")
     print("|---" * (7 + len(bases)) + "|")
     rates = {row: [run[0] for run in runs] for row, runs in results.items()}
     for (case, name), runs in results.items():
         rate, p50, p99, busy = map(statistics.median, zip(*runs))
         spread = f"{min(runs)[0]:,.0f} to {max(runs)[0]:,.0f}"
-        times = "".join(f" {ratio(rates[case, base], rates[case, name]) if base != name else '':21} |" for base in bases)
+        times = "".join(f" {ratio(rates[case, base], rates[case, name]) if base != name else '':24} |" for base in bases)
         print(f"| {case:20} | {name:11} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} | {busy:10.0%} |{times}")
 
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("--kassa", type=os.path.abspath, default=TARGET / "release/kassa", help="the program")
+parser.add_argument("--pgo", type=os.path.abspath, help="the program of benches/pgo.sh or .ci/release; else it is left out")
 parser.add_argument("--tigerbeetle", type=os.path.abspath, help="the program, of version 0.17.9; else it is left out")
 parser.add_argument("--released", type=os.path.abspath, help="kassa 0.1.0, as tests/upgrade/build.sh 502ec2a builds it; else it is left out")
-parser.add_argument("--cases", nargs="+", choices=CASES, default=CASES, help="measure only these loads")
+parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES), help="measure only these loads")
 parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=SYSTEMS, help="measure only these")
 parser.add_argument("--rounds", type=int, default=5, help="runs of each system and load; intervals need five [5]")
 parser.add_argument("--seconds", type=int, default=6, help="of each run [6]")
-parser.add_argument("--port", type=int, default=21000, help="the first of 3,600 ports [21000]")
+parser.add_argument("--port", type=int, default=21000, help="the first of 4,400 ports [21000]")
 args = parser.parse_args()
 os.environ["PATH"] += "".join(f":{path}" for path in ["/usr/sbin", *Path("/usr/lib/postgresql").glob("*/bin")])
 try:
-    show(measure([name for name in args.only if getattr(args, name, True) is not None]))
+    show(measure([name for name in args.only if getattr(args, name.removesuffix("-bulk"), True) is not None]))
 except FileNotFoundError as error:
     sys.exit(f"{error.filename} is missing: install it, or leave its system out with --only")
 except subprocess.CalledProcessError as error:

@@ -10,11 +10,10 @@ trap '[ -z "$up" ] || { kill "$up"; wait "$up" || true; }; rm -rf "$work"' EXIT
 # nginx's worker has to get there.
 chmod 755 "$work"
 fail() { echo "$0: $*" >&2; exit 1; }
-# Both ways share the dependencies that the checkout has compiled. They get a copy, since `cargo install` moves the program away.
-mkdir "$work/target"
-compiled=${CARGO_TARGET_DIR:-target}/release
-[ ! -d "$compiled" ] || cp -a "$compiled" "$work/target"
+# Both ways share their compiled dependencies.
 export CARGO_TARGET_DIR=$work/target
+# A file that a package lacks also shows without optimization, which would take most of the time.
+export CARGO_PROFILE_RELEASE_OPT_LEVEL=0
 
 from_packages() {
   local crate name patches=()

@@ -5,6 +5,7 @@ Only files that differ are written, so Cargo reuses the copy's earlier build.
 """
 
 import os
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -27,6 +28,14 @@ def with_breaks(name: str, code: str, replacements: list[dict[str, str]]) -> str
     return code
 
 
+def copy_compiled_dependencies() -> None:
+    """Spares the copy's first build the libraries. kassa's own crates are left out, because the copy changes them."""
+    for profile in ("debug", "checked"):
+        compiled, copied = COPY.parent / profile, COPY / "target" / profile
+        if compiled.exists() and not copied.exists():
+            shutil.copytree(compiled, copied, ignore=shutil.ignore_patterns("kassa*", "libkassa*", "incremental"))
+
+
 def main() -> None:
     listed = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=ROOT)
     files = {name: (ROOT / name).read_bytes() for name in os.fsdecode(listed).split("\0") if (ROOT / name).is_file()}
@@ -45,6 +54,7 @@ def main() -> None:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(content)
         path.chmod((ROOT / name).stat().st_mode)
+    copy_compiled_dependencies()
     print(COPY)
 
 

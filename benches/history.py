@@ -8,7 +8,6 @@ needs root. The loaded stores stay in FOLDER for the next run.
 import argparse
 import contextlib
 import os
-import shutil
 import subprocess
 import tempfile
 import time
@@ -150,7 +149,8 @@ def main() -> None:
                 copy.mkdir()
                 load(arguments, copy, range(size))
                 copy.rename(store)
-            shutil.copytree(store, copy)
+            # Unlike shutil, cp keeps the holes in fjall's journals, which would otherwise count as data.
+            subprocess.run(["cp", "-a", store, copy], check=True)
             results.append(measure(arguments, copy, size))
     small, large = results
     print(f"\n| time (processor time), memory | {arguments.small:,} orders | {arguments.large:,} orders | ratio |\n|---|---|---|---|")

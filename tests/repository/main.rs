@@ -7,5 +7,6 @@ mod deploy;
 mod formats;
 mod hostile;
 mod links;
+mod moved_items;
 mod released_paths;
 mod tidy;

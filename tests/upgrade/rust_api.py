@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Checks with cargo-semver-checks that each published crate keeps the public items of a release: `rust_api.py COMMIT`.
 
-The only finding that passes is a new field or variant of a type that CHANGELOG.md names, in backticks, above that release.
+A new field or variant passes if CHANGELOG.md names its type, in backticks, above that release. An item that has moved to another
+crate passes if the compiler finds it under its released path, in tests/repository/moved_items.rs. No other finding passes.
 The tool would build the dependencies anew for each crate. So this script documents each workspace once, and passes it the JSON.
 """
 
@@ -16,6 +17,7 @@ from pathlib import Path
 
 PROJECT = Path(__file__).resolve().parents[2]
 TARGET = PROJECT / "target/rust-api"
+MOVED_ITEMS = PROJECT / "tests/repository/moved_items.rs"
 RUSTDOC_FLAGS = "-Z unstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow"
 EXIT_WITH_FINDINGS = 100
 # The lints for a new field or variant, each with the pattern that finds the type's name in a finding.
@@ -45,14 +47,21 @@ def types_named_since(version: str) -> set[str]:
     return set(re.findall(r"`(?:\w+::)*(\w+)`", newer))
 
 
+def has_moved(lint: str, finding: str) -> bool:
+    item = re.match(r"\w+ ([\w:]+), previously in file ", finding)
+    return lint.endswith("_missing") and item is not None and f"use {item[1]};" in MOVED_ITEMS.read_text().splitlines()
+
+
 def forbidden(report: str, named: set[str]) -> list[str]:
-    """The findings in the report of a failed check that the changelog does not excuse."""
+    """The findings in the report of a failed check that neither the changelog nor a move explains."""
     sections = re.findall(r"^--- failure (\w+):(?s:.*?)^Failed in:\n((?:  .*\n)+)", report, re.MULTILINE)
     if not sections or len(sections) != report.count("--- failure "):
         return [f"the report has an unknown form:\n{report}"]
     problems = []
     for lint, findings in sections:
         for finding in map(str.strip, findings.splitlines()):
+            if has_moved(lint, finding):
+                continue
             gain = re.match(GAINS[lint], finding) if lint in GAINS else None
             if not gain:
                 problems.append(f"{lint}: {finding}")

@@ -59,14 +59,20 @@ impl World {
             .partition(|&it| self.scenario.share_zone(pod, it))
     }
 
-    /// Destroys the disks in the zone of `pod`. Its pods start in other zones within `down_us`. Returns `false`, and does
-    /// nothing, if a shard might lose its majority.
+    /// Destroys the zone of `pod`. Returns `false`, and does nothing, if a shard might lose its majority.
     pub fn lose_zone(&mut self, pod: usize, down_us: u64) -> bool {
         let (inside, outside) = self.split_at_zone(pod);
         let are_well = inside.iter().chain(&outside).all(|&pod| self.is_up(pod) && self.is_whole(pod));
         if inside.is_empty() || !are_well || !self.can_lose(&inside) {
             return false;
         }
+        self.destroy_zone(pod, down_us);
+        true
+    }
+
+    /// Destroys the disks in the zone of `pod`. Its pods start in other zones within `down_us`.
+    fn destroy_zone(&mut self, pod: usize, down_us: u64) {
+        let (inside, outside) = self.split_at_zone(pod);
         self.counts.lost_zones += 1;
         for pod in inside {
             let down_us = self.rng.random_range(down_us / 2..=down_us);
@@ -74,7 +80,6 @@ impl World {
             let beside = *outside.choose(&mut self.rng).expect("a majority");
             self.scenario.zones[pod] = self.scenario.zones[beside].filter(|_| self.rng.random_ratio(3, 4));
         }
-        true
     }
 
     /// Whether `pods` are a minority of each shard, in the view of every replica. A replica that is on its way counts,

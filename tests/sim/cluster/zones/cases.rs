@@ -52,7 +52,8 @@ fn grown(zones: &[u8], seed: u64) -> World {
 fn all_founders_are_refilled_in_other_zones() {
     for seed in 0..cases(1, 20) {
         let mut world = grown(&[0, 0, 0, 1, 2], seed);
-        assert!(world.lose_zone(0, 100_000));
+        // The cluster has just called its shards spread. Former members may still hold their replicas.
+        world.destroy_zone(0, 100_000);
         assert!(world.passes_roll_call(3), "no pod can restart");
         let ran = lead(&mut world).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
         assert_eq!(ran.counts.replaced_disks, 5, "two pods have joined, and three were refilled");

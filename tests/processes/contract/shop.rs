@@ -4,7 +4,7 @@ use kassa_testkit::http::{Conn, Members, Response, number, text};
 use kassa_testkit::{eventually_some, find_program, keep_ports, ports_of_up, program, scratch, spawn};
 
 use std::io::{BufRead, BufReader};
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -77,14 +77,14 @@ fn start() -> Vec<SocketAddr> {
     (port..port + 3).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect()
 }
 
+/// A connection may also be reset, because `kassa up` listens on each port for a moment to see that the port is free.
 fn wait_until_ready(pods: &[SocketAddr]) {
     for &pod in pods {
         eventually_some(&format!("{pod} is ready"), || {
-            if TcpStream::connect(pod).is_err() {
-                return Err("it does not listen".to_owned());
-            }
-            let response = Conn::open(pod).request("GET", "/readyz", None);
-            if response.status == 200 { Ok(()) } else { Err(response.body) }
+            let mut conn = Conn::try_open(pod)?;
+            conn.send(b"GET /readyz HTTP/1.1\r\nHost: kassa\r\n\r\n");
+            let response = conn.response(true)?;
+            if response.status == 200 { Ok(()) } else { Err(std::io::Error::other(response.body)) }
         });
     }
 }

@@ -111,6 +111,10 @@ impl User {
     /// Whether the request's answer fits this state. The request's own effect must already be applied.
     fn explains(&self, Seen { shop, record, .. }: &Seen<'_>) -> bool {
         let Some(op) = record.v1() else { return false };
+        // The HTTP layer checks amounts before any shard sees the purchase, so the state of the order does not matter.
+        if let (V1Op::Purchase(purchase), Some(Declined::BadAmount { .. })) = (op, record.declined()) {
+            return shop.most_cost(purchase).is_none();
+        }
         let order = order_of(op).and_then(|order| self.placed.get(&order));
         match (record.v1_answer(), order) {
             (Some(V1Answer::Order(shown)), _) => {
@@ -146,9 +150,7 @@ impl User {
     /// Whether a purchase under a new id may get the refusal in `record`.
     fn refuses_purchase(&self, shop: &Shop, purchase: &Purchase, record: &Record) -> bool {
         let (mut user, most_cost) = (self.clone(), shop.most_cost(purchase));
-        if let Some(Declined::BadAmount { .. }) = record.declined() {
-            most_cost.is_none()
-        } else if let Err(expected) = user.admit(purchase) {
+        if let Err(expected) = user.admit(purchase) {
             is_told(&expected, record)
         } else if lacks_credit(record) {
             most_cost.is_some_and(|total| user.balance(purchase.currency) < debit(purchase, total))

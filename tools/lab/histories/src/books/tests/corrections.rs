@@ -1,6 +1,7 @@
-//! Histories of one order with one unit, which is shipped and corrected.
+//! Histories of one order with one unit, which is bought, shipped and corrected.
 
 use super::*;
+use kassa_contract::currency::Currency;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::orders::{
     Correction, CorrectionRequest, Line, Locator, Order, OrderName, Payment, Purchase, PurchaseLine, Refund,
@@ -59,6 +60,25 @@ fn correct(call: u64, correction: Correction, told: Outcome) -> Asked {
 
 fn void_shipment(call: u64, version: u64) -> Asked {
     correct(call, Correction::VoidShipment { reason: String::new() }, shipped(version))
+}
+
+#[test]
+fn an_invalid_amount_may_be_refused_although_the_order_id_is_taken() {
+    let second_purchase = |discount, why| {
+        let purchase = Purchase {
+            name: name(),
+            lines: vec![PurchaseLine { sku: "item".into(), quantity: 1, ..Default::default() }],
+            currency: Currency::parse("EUR"),
+            decimals: 2,
+            discount: Money::parse(discount).unwrap(),
+            ..Default::default()
+        };
+        wrongs(&[bought(), (5, 6, V1Op::Purchase(purchase.into()).into(), refused(why))])
+    };
+    let bad_amount = || Declined::BadAmount { pointer: "/discount".into(), why: String::new() };
+    assert_eq!(second_purchase("0.005", bad_amount()), 0);
+    assert_eq!(second_purchase("0.005", Declined::IdReused), 0);
+    assert_eq!(second_purchase("0.05", bad_amount()), 1, "five cents are a valid amount");
 }
 
 #[test]

@@ -23,7 +23,9 @@ fn a_sound_cluster_bears_it() {
     let more = ["--minutes", "0.2", "--seed", "4", "--faults", "kill,stop,oneway", "--json"];
     let output = torture(data.path(), &more);
     let (told, said) = (text(&output.stdout), text(&output.stderr));
-    assert_eq!(output.status.code(), Some(0), "{told}\n{said}");
+    // The seed repeats the faults but not the races, and the directory is deleted when the test ends.
+    let evidence = std::fs::read_to_string(data.path().join("evidence-1.txt")).unwrap_or_default();
+    assert_eq!(output.status.code(), Some(0), "{told}\n{said}\n{evidence}");
     let report: Value = serde_json::from_str(&told).unwrap();
     assert_eq!((&report["good"], &report["seed"]), (&Value::Bool(true), &Value::from(4)));
     let checked = &report["checked"];

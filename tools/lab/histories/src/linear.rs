@@ -119,7 +119,6 @@ pub fn smallest<S: State<O>, O: Copy>(initial: &S, history: &[Entry<O>]) -> Vec<
     returns.sort_unstable();
     let first_wrong = returns.partition_point(|&end| !is_wrong(&until(end)));
     let mut part = returns.get(first_wrong).map_or_else(|| history.to_vec(), |&end| until(end));
-    part.retain(|entry| entry.ret.is_some());
     for no in (0..part.len()).rev() {
         if part[no].is_look {
             let entry = part.remove(no);
@@ -128,6 +127,8 @@ pub fn smallest<S: State<O>, O: Copy>(initial: &S, history: &[Entry<O>]) -> Vec<
             }
         }
     }
+    // Drop these last. Otherwise an answer that one of them explains would be reported in place of the wrong answer.
+    part.retain(|entry| entry.ret.is_some());
     part
 }
 
@@ -213,6 +214,14 @@ mod tests {
         let smallest = smallest(&Register(0), &history.each_ref().map(entry));
         let kept: Vec<_> = smallest.iter().map(|entry| (entry.call, entry.op)).collect();
         assert!(matches!(kept[..], [(1, Write(1)), (5, Write(2)), (9, Read(1))]), "{kept:?}");
+    }
+
+    #[test]
+    fn does_not_blame_a_read_that_a_write_without_a_return_explains() {
+        let history = [(1, 0, Write(7)), (2, 3, Read(7)), (4, 5, Write(1)), (6, 7, Read(9))];
+        let smallest = smallest(&Register(0), &history.each_ref().map(entry));
+        let kept: Vec<_> = smallest.iter().map(|entry| entry.op).collect();
+        assert!(matches!(kept[..], [Write(1), Read(9)]), "{kept:?}");
     }
 
     /// Histories of a correct register must pass, and must fail once a read returns a value that nobody

@@ -32,7 +32,7 @@ mapfile -t scripts < <(added '*.[jt]s' '*.[cm][jt]s' '*.[jt]sx')
 mapfile -t python_tests < <(added 'tests/clients/*.py')
 biome lint --error-on-warnings "${scripts[@]}"
 biome check --error-on-warnings clients tests/clients
-tsc --project clients/typescript
+npm --prefix clients/typescript run --silent build
 ruff check clients "${python_tests[@]}"
 ruff format --check clients "${python_tests[@]}"
 mypy --strict --python-version 3.10 clients/generator clients/python/src

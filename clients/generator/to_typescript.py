@@ -13,8 +13,10 @@ def files(document: Document) -> dict[str, str]:
     inputs = {it.input.name: it.input for it in document.operations if it.kind != "bulk" and it.input.fields}
     types = [
         comment('An exact decimal, such as "7.25".') + "export type Decimal = string;",
+        comment("The codes with which the operations of this release answer.")
+        + f"export type KnownCode = {' | '.join(map(json.dumps, sorted(document.codes)))};",
         comment("The kind of a problem. Later releases may add codes.")
-        + f"export type Code = {' | '.join(map(json.dumps, sorted(document.codes)))} | (string & {{}});",
+        + "export type Code = KnownCode | (string & {});",
         *(declaration(record) for _, record in sorted({**document.records, **inputs}.items())),
     ]
     operations = [
@@ -26,7 +28,18 @@ def files(document: Document) -> dict[str, str]:
         *map(method, document.operations),
         "}",
     ]
-    return {"types.ts": "\n\n".join(types), "operations.ts": "\n\n".join(operations)}
+    exact = [
+        """import type { BulkResult } from "../bulk.js";
+        import type { Kassa } from "../client.js";
+        import type * as types from "../exact/types.js";
+        import type { List } from "../lists.js";
+        import type { RequestOptions } from "../transport.js";""",
+        "export interface ExactOperations extends Kassa {",
+        *(f"{comment(it.summary)}{signature(it)};" for it in document.operations),
+        "}",
+    ]
+    parts = {"types.ts": types, "operations.ts": operations, "exact.ts": exact}
+    return {name: "\n\n".join(code) for name, code in parts.items()}
 
 
 def comment(text: str) -> str:
@@ -52,24 +65,39 @@ def declaration(record: Record) -> str:
     return f"{comment(record.description)}export type {record.name} = {{\n{fields}}};"
 
 
-def method(operation: Operation) -> str:
-    name = re.sub("_(.)", lambda match: match[1].upper(), operation.name)
-    path = f"path`{operation.path.replace('{', '${')}`" if operation.ids else json.dumps(operation.path)
-    result = ", ".join(f"types.{it}" for it in operation.results)
-    parameters = [f"{it}: string" for it in operation.ids]
-    fields, argument = operation.input.fields, "query" if operation.method == "GET" else "body"
-    if operation.kind == "bulk":
-        parameters.append(f"{fields[0].name}: readonly types.{annotation(fields[0].type)}")
-    elif fields:
-        parameters.append(f"{argument}{'' if fields[0].is_required else '?'}: types.{operation.input.name}")
-    head = f"{name}({', '.join([*parameters, 'options?: RequestOptions'])})"
+def name_of(operation: Operation) -> str:
+    return re.sub("_(.)", lambda match: match[1].upper(), operation.name)
 
+
+def input_of(operation: Operation) -> str:
+    """The name of the parameter that follows the ids."""
+    if operation.kind == "bulk":
+        return operation.input.fields[0].name
+    return "query" if operation.method == "GET" else "body"
+
+
+def result_of(operation: Operation) -> str:
+    form = {"list": "List<{}>", "bulk": "Promise<BulkResult<{}>>", "single": "Promise<{}>"}[operation.kind]
+    return form.format(", ".join(f"types.{it}" for it in operation.results))
+
+
+def signature(operation: Operation) -> str:
+    parameters, fields = [f"{it}: string" for it in operation.ids], operation.input.fields
+    if operation.kind == "bulk":
+        parameters.append(f"{input_of(operation)}: readonly types.{annotation(fields[0].type)}")
+    elif fields:
+        parameters.append(f"{input_of(operation)}{'' if fields[0].is_required else '?'}: types.{operation.input.name}")
+    return f"{name_of(operation)}({', '.join([*parameters, 'options?: RequestOptions'])}): {result_of(operation)}"
+
+
+def method(operation: Operation) -> str:
+    path = f"path`{operation.path.replace('{', '${')}`" if operation.ids else json.dumps(operation.path)
+    head, argument = signature(operation), input_of(operation)
     if operation.kind == "list":
-        head, call = f"{head}: List<{result}>", f"new List(this, {path}, query, options)"
+        call = f"new List(this, {path}, query, options)"
     elif operation.kind == "bulk":
-        head = f"async {head}: Promise<BulkResult<{result}>>"
-        call = f'sendRows(this, {path}, "{fields[0].name}", {fields[0].name}, options)'
+        head, call = f"async {head}", f'sendRows(this, {path}, "{argument}", {argument}, options)'
     else:
-        options = f"{{ ...options, {argument} }}" if fields else "options"
-        head, call = f"async {head}: Promise<{result}>", f'this.request("{operation.method}", {path}, {options})'
+        options = f"{{ ...options, {argument} }}" if operation.input.fields else "options"
+        head, call = f"async {head}", f'this.request("{operation.method}", {path}, {options})'
     return f"{comment(operation.summary)}{head} {{ return {call}; }}"

@@ -1,5 +1,6 @@
 // Splits any number of rows into requests that keep to kassa's limits.
 
+import { brand } from "./brand.js";
 import { KassaError, Refused } from "./errors.js";
 import type { Problem } from "./generated/types.js";
 import { type RequestOptions, randomKey, type Transport } from "./transport.js";
@@ -16,14 +17,19 @@ export interface BulkResult<Done, Refusal> {
 }
 
 /** A bulk call has failed after some of its requests were answered. `cause` is the error of the next request. */
-export class BulkInterrupted extends KassaError {
+// biome-ignore lint/suspicious/noExplicitAny: a `catch` cannot know the rows' type, and must be able to send them again.
+export class BulkInterrupted<Row extends object = any> extends KassaError {
+  static {
+    brand(BulkInterrupted, "BulkInterrupted");
+  }
+
   override name = "BulkInterrupted";
 
   constructor(
     /** The outcomes of the first rows. */
     readonly result: BulkResult<unknown, unknown>,
     /** The rows of the failed request, and those that were never sent. */
-    readonly remaining: object[],
+    readonly remaining: Row[],
     cause: unknown,
   ) {
     super(`the last ${remaining.length} rows have no result, but earlier rows do: ${cause}`, { cause });

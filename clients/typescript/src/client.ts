@@ -1,3 +1,4 @@
+import { brand } from "./brand.js";
 import { FeedGap } from "./errors.js";
 import { Operations } from "./generated/operations.js";
 import type { Event, ListEventsQuery } from "./generated/types.js";
@@ -24,6 +25,10 @@ export interface FollowOptions extends Omit<RequestOptions, "idempotencyKey"> {
 
 /** The client for `/v1`, with a method for each operation. */
 export class Kassa extends Operations {
+  static {
+    brand(Kassa, "Kassa");
+  }
+
   /**
    * Reads the feed without end: from `cursor` if there is one, and otherwise from `from`. Pages may be empty.
    * Events of a fork pass any filter by `type`.

@@ -3,8 +3,8 @@
 /** An exact decimal, such as "7.25". */
 export type Decimal = string;
 
-/** The kind of a problem. Later releases may add codes. */
-export type Code =
+/** The codes with which the operations of this release answer. */
+export type KnownCode =
   | "adjustment_not_found"
   | "already_returned"
   | "already_shipped"
@@ -55,8 +55,10 @@ export type Code =
   | "upgrade_needed"
   | "uri_too_long"
   | "user_not_found"
-  | "version_mismatch"
-  | (string & {});
+  | "version_mismatch";
+
+/** The kind of a problem. Later releases may add codes. */
+export type Code = KnownCode | (string & {});
 
 export type AccountName = {
   /** For a location: the SKU and the location's id, each percent-encoded, and joined by `/`. */

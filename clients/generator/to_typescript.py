@@ -7,6 +7,8 @@ import textwrap
 from document import Document, Operation, Record, Type
 
 SCALARS = {"integer": "number", "decimal": "Decimal", "date": "string", "date-time": "string"}
+# Similar writes take these fields, so a caller may give them to a write that has no body.
+FIELDS_OF_OTHER_WRITES = "adjustment if_version"
 
 
 def files(document: Document) -> dict[str, str]:
@@ -21,11 +23,13 @@ def files(document: Document) -> dict[str, str]:
     ]
     operations = [
         """import { type BulkResult, sendRows } from "../bulk.js";
+        import { path } from "../encoding.js";
         import { List } from "../lists.js";
-        import { path, type RequestOptions, Transport } from "../transport.js";
+        import { optionsOf, queryOf, type RequestOptions, writeOptions } from "../options.js";
+        import { Transport } from "../transport.js";
         import type * as types from "./types.js";""",
         "export class Operations extends Transport {",
-        *map(method, document.operations),
+        *(method(it, document) for it in document.operations),
         "}",
     ]
     exact = [
@@ -33,7 +37,7 @@ def files(document: Document) -> dict[str, str]:
         import type { Kassa } from "../client.js";
         import type * as types from "../exact/types.js";
         import type { List } from "../lists.js";
-        import type { RequestOptions } from "../transport.js";""",
+        import type { RequestOptions } from "../options.js";""",
         "export interface ExactOperations extends Kassa {",
         *(f"{comment(it.summary)}{signature(it)};" for it in document.operations),
         "}",
@@ -90,14 +94,31 @@ def signature(operation: Operation) -> str:
     return f"{name_of(operation)}({', '.join([*parameters, 'options?: RequestOptions'])}): {result_of(operation)}"
 
 
-def method(operation: Operation) -> str:
+def optional_fields(operation: Operation, document: Document) -> str:
+    """The fields that would be missed silently if a caller put them among the options."""
+    fields = operation.input.fields
+    if operation.kind == "bulk" and (row := fields[0].type.element):
+        fields = document.records[row.kind].fields
+    return json.dumps(" ".join(it.name for it in fields if not it.is_required))
+
+
+def method(operation: Operation, document: Document) -> str:
     path = f"path`{operation.path.replace('{', '${')}`" if operation.ids else json.dumps(operation.path)
-    head, argument = signature(operation), input_of(operation)
+    head, argument, fields = signature(operation), input_of(operation), optional_fields(operation, document)
+    request = f'this.request("{operation.method}", {path}, '
     if operation.kind == "list":
-        call = f"new List(this, {path}, query, options)"
+        call = f"new List(this, {path}, queryOf(query, {fields}, options), optionsOf(options))"
     elif operation.kind == "bulk":
-        head, call = f"async {head}", f'sendRows(this, {path}, "{argument}", {argument}, options)'
+        head = f"async {head}"
+        call = f'sendRows(this, {path}, "{argument}", {argument}, writeOptions({{}}, {fields}, options))'
+    elif not operation.input.fields:
+        # The options may also come after an empty body, as in the methods that have one.
+        parameters = ", ".join([*(f"{it}: string" for it in operation.ids), "...options: unknown[]"])
+        head = f"{head};\nasync {name_of(operation)}({parameters}): {result_of(operation)}"
+        read = "optionsOf(" if argument == "query" else f'writeOptions({{}}, "{FIELDS_OF_OTHER_WRITES}", '
+        call = f"{request}{read}...options))"
+    elif argument == "query":
+        head, call = f"async {head}", f"{request}{{ ...optionsOf(options), query: queryOf(query, {fields}, options) }})"
     else:
-        options = f"{{ ...options, {argument} }}" if operation.input.fields else "options"
-        head, call = f"async {head}", f'this.request("{operation.method}", {path}, {options})'
+        head, call = f"async {head}", f"{request}{{ ...writeOptions(body, {fields}, options), body }})"
     return f"{comment(operation.summary)}{head} {{ return {call}; }}"

@@ -1,14 +1,14 @@
-// Splits any number of rows into requests that keep to kassa's limits.
+// Sends any number of rows, with the effect that they would have one by one.
 
+import { batchesOfRows, linesOf, type Row } from "./batches.js";
 import { brand } from "./brand.js";
-import { KassaError, Refused } from "./errors.js";
+import { randomKey } from "./call.js";
+import { Rows, toJson } from "./encoding.js";
+import { KassaError, OutcomeUnknown, Refused } from "./errors.js";
 import type { Problem } from "./generated/types.js";
-import { type RequestOptions, randomKey, type Transport } from "./transport.js";
-
-const ROWS_MAX = 128;
-const LINES_MAX = 8192;
-/** A body may have 1 MiB, with the object around the rows. */
-const BYTES_MAX = 2 ** 20 - 32;
+import type { RequestOptions } from "./options.js";
+import { ID_OF_ROW } from "./shapes.js";
+import type { Transport } from "./transport.js";
 
 /** Each row is either done or refused. Both lists keep the order of the rows. */
 export interface BulkResult<Done, Refusal> {
@@ -36,28 +36,42 @@ export class BulkInterrupted<Row extends object = any> extends KassaError {
   }
 }
 
+interface NamedRow extends Row {
+  /** The row's own id, and that of the hold which it replaces. */
+  ids: string[];
+  /** For an item: how many later rows have the same SKU. */
+  rank: number;
+}
+
 export async function sendRows<Done, Refusal extends { problem: Problem }>(
   transport: Transport,
   path: string,
   field: string,
-  rows: readonly object[],
-  options: RequestOptions = {},
+  given: readonly object[],
+  options: RequestOptions,
 ): Promise<BulkResult<Done, Refusal>> {
-  // kassa combines the key with each row's content, so one key serves all requests.
+  const rows = [...given];
   const { idempotencyKey = randomKey() } = options;
   const result: BulkResult<Done, Refusal> = { done: [], refused: [] };
   let offset = 0;
-  for (const batch of batches(rows, [LINES_MAX, linesOf], [BYTES_MAX, bytesOf])) {
+  for (const batch of independentRuns(nameRows(path, rows)).flatMap(batchesOfRows)) {
+    // kassa combines the key with an item's row, and skips a row that it has seen under that key. Ranks count from the
+    // end, so a row keeps its key when the caller repeats the call, or only the remaining rows.
+    const { rank } = batch[0]!;
     try {
       const { done, refused } = await transport.request<typeof result>("POST", path, {
         ...options,
-        idempotencyKey,
-        body: { [field]: batch },
+        idempotencyKey: rank === 0 ? idempotencyKey : `${rank}~${String(idempotencyKey).slice(-240)}`,
+        body: new Rows(
+          field,
+          batch.map(({ json }) => json),
+        ),
       });
       for (const { problem } of refused) renumber(problem, offset);
       result.done.push(...done);
       result.refused.push(...refused);
     } catch (error) {
+      if (error instanceof OutcomeUnknown) Object.assign(error, { idempotencyKey });
       if (offset === 0) throw error;
       const cause = error instanceof Refused ? new Refused(renumber(error.problem, offset), error.requestId) : error;
       throw new BulkInterrupted(result, rows.slice(offset), cause);
@@ -67,26 +81,37 @@ export async function sendRows<Done, Refusal extends { problem: Problem }>(
   return result;
 }
 
-/** Splits into batches of up to 128 rows, whose sizes add up to no more than each limit. An oversized row goes alone. */
-export function batches<Row>(rows: readonly Row[], ...limits: [max: number, sizeOf: (row: Row) => number][]): Row[][] {
-  const all: Row[][] = [];
-  let sums: number[] = [];
-  for (const row of rows) {
-    const sizes = limits.map(([, sizeOf]) => sizeOf(row));
-    sums = sizes.map((size, n) => size + (sums[n] ?? 0));
-    const last = all.at(-1);
-    if (last && last.length < ROWS_MAX && limits.every(([max], n) => sums[n]! <= max)) {
-      last.push(row);
-    } else {
-      all.push([row]);
-      sums = sizes;
-    }
+function nameRows(path: string, rows: object[]): NamedRow[] {
+  const idOf = ID_OF_ROW[path]!;
+  const counts = new Map<string, number>();
+  function name(given: object): NamedRow {
+    const json = toJson(given) ?? "null";
+    const row = JSON.parse(json);
+    const id = idOf(row);
+    const rank = path === "/v1/items" ? (counts.get(id) ?? 0) : 0;
+    counts.set(id, rank + 1);
+    const replaced = row?.replaces ? [idOf({ ...row, id: row.replaces })] : [];
+    return { json, lines: linesOf(row), ids: [id, ...replaced], rank };
   }
-  return all;
+  return [...rows].reverse().map(name).reverse();
 }
 
-const linesOf = (row: { lines?: unknown[] }) => row.lines?.length ?? 0;
-const bytesOf = (row: object) => new TextEncoder().encode(`${JSON.stringify(row)},`).length;
+/** The rows of one request run at the same time, so a row that depends on an earlier one begins a new run. */
+function independentRuns(rows: NamedRow[]): NamedRow[][] {
+  const runs: NamedRow[][] = [];
+  const ids = new Set<string>();
+  for (const row of rows) {
+    const run = runs.at(-1);
+    if (run && run[0]!.rank === row.rank && !row.ids.some((id) => ids.has(id))) {
+      run.push(row);
+    } else {
+      runs.push([row]);
+      ids.clear();
+    }
+    for (const id of row.ids) ids.add(id);
+  }
+  return runs;
+}
 
 /** Makes a pointer such as `/rows/3/price` count the caller's rows, and not those of one request. */
 function renumber(problem: Problem, offset: number): Problem {

@@ -1,9 +1,10 @@
 import { brand } from "./brand.js";
+import { pause } from "./call.js";
 import { FeedGap } from "./errors.js";
 import { Operations } from "./generated/operations.js";
 import type { Event, ListEventsQuery } from "./generated/types.js";
 import type { Page } from "./lists.js";
-import { pause, type RequestOptions } from "./transport.js";
+import { type ClientOptions, delayOf, type FollowOptions, optionsOf, queryOf } from "./options.js";
 
 const FORKED = "kassa.history.forked";
 /** `has_more` stays true while a shard is down, so the next request waits a moment after an empty page. */
@@ -16,17 +17,17 @@ export interface FeedPage extends Page<Event> {
   forked: boolean;
 }
 
-export interface FollowOptions extends Omit<RequestOptions, "idempotencyKey"> {
-  /** The wait for new events once all are read. The default is 500. */
-  pollMs?: number;
-  /** Begin with the oldest event that is left if earlier ones are trimmed, and throw no `FeedGap`. */
-  allowGap?: boolean;
-}
-
 /** The client for `/v1`, with a method for each operation. */
 export class Kassa extends Operations {
   static {
     brand(Kassa, "Kassa");
+  }
+
+  readonly #options: ClientOptions;
+
+  constructor(options: ClientOptions) {
+    super(options);
+    this.#options = options;
   }
 
   /**
@@ -36,15 +37,18 @@ export class Kassa extends Operations {
    * @throws `CursorExpired` or `FeedGap` if going on would miss events.
    */
   async *follow(query: ListEventsQuery = {}, options: FollowOptions = {}): AsyncGenerator<FeedPage, never> {
-    const type = query.type?.length ? [query.type, FORKED].flat() : undefined;
-    for (let { cursor } = query; ; ) {
-      const page = await this.listEvents({ ...query, type, cursor }, options).page({ maxRequests: 1 });
-      if (page.truncated && !options.allowGap)
+    const { signal, allowGap, pollMs = 500 } = optionsOf(this.#options, options);
+    const pollDelayMs = delayOf("pollMs", pollMs, 0);
+    const start: ListEventsQuery = queryOf(query, "cursor type", options);
+    const type = start.type?.length ? [start.type, FORKED].flat() : undefined;
+    for (let { cursor } = start; ; ) {
+      const page = await this.listEvents({ ...start, type, cursor }, options).page({ maxRequests: 1 });
+      if (page.truncated && !allowGap)
         throw new FeedGap("the first events are trimmed from the ledger: begin at a later time, or set allowGap");
       cursor = page.cursor!;
       yield { ...page, cursor, forked: page.data.some((event) => event.type === FORKED) };
-      if (!page.has_more) await pause(options.pollMs ?? 500, options.signal);
-      else if (page.data.length === 0) await pause(EMPTY_PAGE_WAIT_MS, options.signal);
+      if (!page.has_more) await pause(pollDelayMs, signal);
+      else if (page.data.length === 0) await pause(EMPTY_PAGE_WAIT_MS, signal);
     }
   }
 }

@@ -1,11 +1,11 @@
 // Reads lists page by page. A page of kassa may be short or empty, and still not be the last.
 
-import { batches } from "./bulk.js";
-import { type Query, queryString, type RequestOptions, type Transport } from "./transport.js";
+import { batchesOfIds } from "./batches.js";
+import type { Query } from "./encoding.js";
+import { optionsOf, queryOf, type RequestOptions } from "./options.js";
+import type { Transport } from "./transport.js";
 
 const LIMIT_DEFAULT = 100;
-/** A URI may have 8 KiB, with its path. */
-const IDS_BYTES_MAX = 7000;
 
 export interface Page<T> {
   data: T[];
@@ -16,6 +16,8 @@ export interface Page<T> {
   truncated: boolean;
 }
 
+type ListQuery = Query & { cursor?: string | null; limit?: number | null };
+
 /** A list that is read while you iterate over its elements. */
 export class List<T> implements AsyncIterable<T> {
   /** Whether any page that was read so far was `truncated`. */
@@ -24,24 +26,24 @@ export class List<T> implements AsyncIterable<T> {
   constructor(
     private readonly transport: Transport,
     private readonly path: string,
-    private readonly query: Query & { cursor?: string | null; limit?: number | null } = {},
-    private readonly options?: RequestOptions,
+    private readonly query: ListQuery,
+    private readonly options: RequestOptions,
   ) {}
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T> {
     for await (const page of this.pages()) yield* page.data;
   }
 
-  async toArray(): Promise<T[]> {
+  async toArray(options?: RequestOptions): Promise<T[]> {
     const elements = [];
-    for await (const element of this) elements.push(element);
+    for await (const page of this.pages(options)) for (const element of page.data) elements.push(element);
     return elements;
   }
 
   /** The pages as kassa sends them. */
-  async *pages(): AsyncGenerator<Page<T>> {
-    for (let { cursor } = this.query; ; ) {
-      const page = await this.read(cursor);
+  async *pages(options?: RequestOptions): AsyncGenerator<Page<T>> {
+    for (let { cursor, limit } = this.start(options); ; ) {
+      const page = await this.read(cursor, limit, options);
       yield page;
       if (!page.has_more) return;
       cursor = page.cursor;
@@ -49,28 +51,30 @@ export class List<T> implements AsyncIterable<T> {
   }
 
   /** The first `limit` elements, for a view with a link to the next page. `maxRequests` cuts a long search short. */
-  async page({ maxRequests = Infinity } = {}): Promise<Page<T>> {
-    const size = this.query.limit ?? LIMIT_DEFAULT;
-    let page = await this.read(this.query.cursor);
+  async page(options: RequestOptions & { maxRequests?: number } = {}): Promise<Page<T>> {
+    const { cursor, limit } = this.start(options);
+    const [size, maxRequests] = [limit ?? LIMIT_DEFAULT, options.maxRequests ?? Infinity];
+    let page = await this.read(cursor, limit, options);
     for (let requests = 1; page.has_more && page.data.length < size && requests < maxRequests; requests++) {
-      const next = await this.read(page.cursor, size - page.data.length);
+      const next = await this.read(page.cursor, size - page.data.length, options);
       page = { ...next, data: [...page.data, ...next.data], truncated: this.truncated };
     }
     return page;
   }
 
-  private async read(cursor?: string | null, limit = this.query.limit): Promise<Page<T>> {
+  /** A caller may also give `cursor` and `limit` to the method that reads the list. */
+  private start(options: unknown): ListQuery {
+    return { ...this.query, ...queryOf({}, "cursor limit", options) };
+  }
+
+  private async read(cursor: ListQuery["cursor"], limit: ListQuery["limit"], own: unknown): Promise<Page<T>> {
     const query: Query = { ...this.query, cursor, limit };
     if (cursor && this.path === "/v1/events") query.from = undefined;
-    const queries = Array.isArray(query.id)
-      ? batches([...new Set<string>(query.id)], [IDS_BYTES_MAX, (id) => queryString({ id }).length]).map((id) => ({
-          ...query,
-          id,
-        }))
-      : [query];
+    const queries = Array.isArray(query.id) ? batchesOfIds(query.id).map((id) => ({ ...query, id })) : [query];
+    const options = optionsOf(this.options, own);
     let page: Page<T> = { data: [], cursor: null, has_more: false, truncated: false };
     for (const query of queries) {
-      const next = await this.transport.request<Page<T>>("GET", this.path, { ...this.options, query });
+      const next = await this.transport.request<Page<T>>("GET", this.path, { ...options, query });
       page = { ...next, data: [...page.data, ...next.data] };
     }
     this.truncated ||= page.truncated;

@@ -6,8 +6,8 @@ import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
+import { pause } from "./call.js";
 import { Kassa } from "./client.js";
-import { pause } from "./transport.js";
 
 const FLAGS = ["--free-ports", "--temporary", "--json", "--until-stdin-closes"];
 const READY_WAIT_MS = 60_000;
@@ -33,10 +33,10 @@ export interface Cluster {
 }
 
 /** Starts an empty cluster on free ports. */
-export async function startKassa({
-  pods = 1,
-  binary = process.env.KASSA_BIN || "kassa",
-}: StartOptions = {}): Promise<Cluster> {
+export async function startKassa(options: StartOptions = {}): Promise<Cluster> {
+  // A bare number or path would otherwise give the defaults.
+  const bare: Record<string, object> = { number: { pods: options }, string: { binary: options } };
+  const { pods = 1, binary = process.env.KASSA_BIN || "kassa" }: StartOptions = bare[typeof options] ?? options;
   // In a session of its own, `kassa up` can clean up after this whole process group is killed.
   const child = spawn(binary, ["up", "--pods", String(pods), ...FLAGS], { detached: true });
   await once(child, "spawn").catch((cause) => {
@@ -55,8 +55,8 @@ export async function startKassa({
   const { value: line } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
   clearTimeout(timer);
   if (!line) throw new Error(`kassa up did not become ready: ${await log}`);
-  // A cluster that nobody stops must not keep the test runner alive.
-  for (const handle of [child, ...(child.stdio as unknown as Socket[])]) handle.unref();
+  // A cluster that nobody stops must not keep the test runner alive. Bun's standard input has no `unref`.
+  for (const handle of [child, ...(child.stdio as unknown as Socket[])]) handle.unref?.();
 
   const ready: { data: string; pods: { url: string }[] } = JSON.parse(line);
   const urls = ready.pods.map(({ url }) => url);

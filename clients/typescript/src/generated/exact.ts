@@ -4,7 +4,7 @@ import type { BulkResult } from "../bulk.js";
 import type { Kassa } from "../client.js";
 import type * as types from "../exact/types.js";
 import type { List } from "../lists.js";
-import type { RequestOptions } from "../transport.js";
+import type { RequestOptions } from "../options.js";
 
 export interface ExactOperations extends Kassa {
   /** List customers. */

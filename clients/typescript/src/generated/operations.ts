@@ -1,14 +1,16 @@
 // Generated from the OpenAPI document by `clients/check.sh --generate KASSA`. Do not edit.
 
 import { type BulkResult, sendRows } from "../bulk.js";
+import { path } from "../encoding.js";
 import { List } from "../lists.js";
-import { path, type RequestOptions, Transport } from "../transport.js";
+import { optionsOf, queryOf, type RequestOptions, writeOptions } from "../options.js";
+import { Transport } from "../transport.js";
 import type * as types from "./types.js";
 
 export class Operations extends Transport {
   /** List customers. */
   listCustomers(query?: types.ListCustomersQuery, options?: RequestOptions): List<types.Customer> {
-    return new List(this, "/v1/customers", query, options);
+    return new List(this, "/v1/customers", queryOf(query, "limit cursor id", options), optionsOf(options));
   }
 
   /** Open or adjust any number of customers. Each is done or refused by itself. */
@@ -16,22 +18,25 @@ export class Operations extends Transport {
     rows: readonly types.CustomerRow[],
     options?: RequestOptions,
   ): Promise<BulkResult<types.Customer, types.RefusedCustomer>> {
-    return sendRows(this, "/v1/customers", "rows", rows, options);
+    return sendRows(this, "/v1/customers", "rows", rows, writeOptions({}, "adjustment", options));
   }
 
   /** Show a customer. */
-  async getCustomer(customer: string, options?: RequestOptions): Promise<types.Customer> {
-    return this.request("GET", path`/v1/customers/${customer}`, options);
+  getCustomer(customer: string, options?: RequestOptions): Promise<types.Customer>;
+  async getCustomer(customer: string, ...options: unknown[]): Promise<types.Customer> {
+    return this.request("GET", path`/v1/customers/${customer}`, optionsOf(...options));
   }
 
   /** Open a customer, unless there is one with this id. */
-  async putCustomer(customer: string, options?: RequestOptions): Promise<types.Customer> {
-    return this.request("PUT", path`/v1/customers/${customer}`, options);
+  putCustomer(customer: string, options?: RequestOptions): Promise<types.Customer>;
+  async putCustomer(customer: string, ...options: unknown[]): Promise<types.Customer> {
+    return this.request("PUT", path`/v1/customers/${customer}`, writeOptions({}, "adjustment if_version", ...options));
   }
 
   /** Show an adjustment of a wallet. */
-  async getWalletAdjustment(customer: string, id: string, options?: RequestOptions): Promise<types.Entry> {
-    return this.request("GET", path`/v1/customers/${customer}/adjustments/${id}`, options);
+  getWalletAdjustment(customer: string, id: string, options?: RequestOptions): Promise<types.Entry>;
+  async getWalletAdjustment(customer: string, id: string, ...options: unknown[]): Promise<types.Entry> {
+    return this.request("GET", path`/v1/customers/${customer}/adjustments/${id}`, optionsOf(...options));
   }
 
   /** Add money to a wallet, or take some. */
@@ -41,7 +46,10 @@ export class Operations extends Transport {
     body: types.WalletAdjustment,
     options?: RequestOptions,
   ): Promise<types.Entry> {
-    return this.request("PUT", path`/v1/customers/${customer}/adjustments/${id}`, { ...options, body });
+    return this.request("PUT", path`/v1/customers/${customer}/adjustments/${id}`, {
+      ...writeOptions(body, "currency", options),
+      body,
+    });
   }
 
   /** List a customer's entries, newest first. */
@@ -50,22 +58,40 @@ export class Operations extends Transport {
     query?: types.ListCustomerEntriesQuery,
     options?: RequestOptions,
   ): List<types.Entry> {
-    return new List(this, path`/v1/customers/${customer}/entries`, query, options);
+    return new List(
+      this,
+      path`/v1/customers/${customer}/entries`,
+      queryOf(query, "limit cursor", options),
+      optionsOf(options),
+    );
   }
 
   /** List a customer's orders, newest first. */
   listOrders(customer: string, query?: types.ListOrdersQuery, options?: RequestOptions): List<types.Order> {
-    return new List(this, path`/v1/customers/${customer}/orders`, query, options);
+    return new List(
+      this,
+      path`/v1/customers/${customer}/orders`,
+      queryOf(query, "limit cursor", options),
+      optionsOf(options),
+    );
   }
 
   /** Show an order. */
-  async getOrder(customer: string, id: string, options?: RequestOptions): Promise<types.Order> {
-    return this.request("GET", path`/v1/customers/${customer}/orders/${id}`, options);
+  getOrder(customer: string, id: string, options?: RequestOptions): Promise<types.Order>;
+  async getOrder(customer: string, id: string, ...options: unknown[]): Promise<types.Order> {
+    return this.request("GET", path`/v1/customers/${customer}/orders/${id}`, optionsOf(...options));
   }
 
   /** Make a purchase. A repeat shows the order as it is now. */
   async placeOrder(customer: string, id: string, body: types.Purchase, options?: RequestOptions): Promise<types.Order> {
-    return this.request("PUT", path`/v1/customers/${customer}/orders/${id}`, { ...options, body });
+    return this.request("PUT", path`/v1/customers/${customer}/orders/${id}`, {
+      ...writeOptions(
+        body,
+        "currency discount expected_total hold_seconds metadata reference replaces ship tax_included wallet_amount",
+        options,
+      ),
+      body,
+    });
   }
 
   /**
@@ -78,7 +104,10 @@ export class Operations extends Transport {
     body?: types.Capture,
     options?: RequestOptions,
   ): Promise<types.Order> {
-    return this.request("POST", path`/v1/customers/${customer}/orders/${id}/capture`, { ...options, body });
+    return this.request("POST", path`/v1/customers/${customer}/orders/${id}/capture`, {
+      ...writeOptions(body, "reference", options),
+      body,
+    });
   }
 
   /** Move the end of a hold to a later time. */
@@ -88,7 +117,10 @@ export class Operations extends Transport {
     body: types.Extension,
     options?: RequestOptions,
   ): Promise<types.Order> {
-    return this.request("POST", path`/v1/customers/${customer}/orders/${id}/extend`, { ...options, body });
+    return this.request("POST", path`/v1/customers/${customer}/orders/${id}/extend`, {
+      ...writeOptions(body, "", options),
+      body,
+    });
   }
 
   /** Refund lines or an amount, cancel units that have not been shipped, or record a chargeback. */
@@ -99,7 +131,10 @@ export class Operations extends Transport {
     body: types.NewRefund,
     options?: RequestOptions,
   ): Promise<types.Order> {
-    return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/refunds/${refund}`, { ...options, body });
+    return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/refunds/${refund}`, {
+      ...writeOptions(body, "amount if_version lines reference settled tax to unshipped", options),
+      body,
+    });
   }
 
   /**
@@ -114,14 +149,19 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("POST", path`/v1/customers/${customer}/orders/${id}/refunds/${refund}/void`, {
-      ...options,
+      ...writeOptions(body, "if_version", options),
       body,
     });
   }
 
   /** End a hold, and make sure that the order is never paid. */
-  async releaseOrder(customer: string, id: string, options?: RequestOptions): Promise<types.Order> {
-    return this.request("POST", path`/v1/customers/${customer}/orders/${id}/release`, options);
+  releaseOrder(customer: string, id: string, options?: RequestOptions): Promise<types.Order>;
+  async releaseOrder(customer: string, id: string, ...options: unknown[]): Promise<types.Order> {
+    return this.request(
+      "POST",
+      path`/v1/customers/${customer}/orders/${id}/release`,
+      writeOptions({}, "adjustment if_version", ...options),
+    );
   }
 
   /** Ship committed units. */
@@ -133,7 +173,7 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/shipments/${shipment}`, {
-      ...options,
+      ...writeOptions(body, "if_version lines reference", options),
       body,
     });
   }
@@ -147,7 +187,7 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/shipments/${shipment}/reference`, {
-      ...options,
+      ...writeOptions(body, "", options),
       body,
     });
   }
@@ -161,19 +201,19 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("POST", path`/v1/customers/${customer}/orders/${id}/shipments/${shipment}/void`, {
-      ...options,
+      ...writeOptions(body, "if_version", options),
       body,
     });
   }
 
   /** Follow every change of all accounts. */
   listEvents(query?: types.ListEventsQuery, options?: RequestOptions): List<types.Event> {
-    return new List(this, "/v1/events", query, options);
+    return new List(this, "/v1/events", queryOf(query, "limit cursor from part type", options), optionsOf(options));
   }
 
   /** List items. */
   listItems(query?: types.ListItemsQuery, options?: RequestOptions): List<types.Item> {
-    return new List(this, "/v1/items", query, options);
+    return new List(this, "/v1/items", queryOf(query, "limit cursor id available_below", options), optionsOf(options));
   }
 
   /** Create or change any number of items. Each is done or refused by itself. */
@@ -181,22 +221,33 @@ export class Operations extends Transport {
     rows: readonly types.ItemRow[],
     options?: RequestOptions,
   ): Promise<BulkResult<types.Item, types.RefusedItem>> {
-    return sendRows(this, "/v1/items", "rows", rows, options);
+    return sendRows(
+      this,
+      "/v1/items",
+      "rows",
+      rows,
+      writeOptions({}, "adjustment for_sale if_version locations name price prices", options),
+    );
   }
 
   /** Show an item. */
-  async getItem(sku: string, options?: RequestOptions): Promise<types.Item> {
-    return this.request("GET", path`/v1/items/${sku}`, options);
+  getItem(sku: string, options?: RequestOptions): Promise<types.Item>;
+  async getItem(sku: string, ...options: unknown[]): Promise<types.Item> {
+    return this.request("GET", path`/v1/items/${sku}`, optionsOf(...options));
   }
 
   /** Create an item, or set its name, its prices, its locations and whether it is for sale. */
   async putItem(sku: string, body?: types.ItemSettings, options?: RequestOptions): Promise<types.Item> {
-    return this.request("PUT", path`/v1/items/${sku}`, { ...options, body });
+    return this.request("PUT", path`/v1/items/${sku}`, {
+      ...writeOptions(body, "for_sale if_version locations name price prices", options),
+      body,
+    });
   }
 
   /** Show an adjustment of stock. */
-  async getStockAdjustment(sku: string, id: string, options?: RequestOptions): Promise<types.Entry> {
-    return this.request("GET", path`/v1/items/${sku}/adjustments/${id}`, options);
+  getStockAdjustment(sku: string, id: string, options?: RequestOptions): Promise<types.Entry>;
+  async getStockAdjustment(sku: string, id: string, ...options: unknown[]): Promise<types.Entry> {
+    return this.request("GET", path`/v1/items/${sku}/adjustments/${id}`, optionsOf(...options));
   }
 
   /** Add, take, count or transfer units. */
@@ -206,17 +257,30 @@ export class Operations extends Transport {
     body: types.StockAdjustment,
     options?: RequestOptions,
   ): Promise<types.Entry> {
-    return this.request("PUT", path`/v1/items/${sku}/adjustments/${id}`, { ...options, body });
+    return this.request("PUT", path`/v1/items/${sku}/adjustments/${id}`, {
+      ...writeOptions(body, "count delta from if_version location", options),
+      body,
+    });
   }
 
   /** List an item's entries, newest first. */
   listItemEntries(sku: string, query?: types.ListItemEntriesQuery, options?: RequestOptions): List<types.Entry> {
-    return new List(this, path`/v1/items/${sku}/entries`, query, options);
+    return new List(
+      this,
+      path`/v1/items/${sku}/entries`,
+      queryOf(query, "limit cursor location", options),
+      optionsOf(options),
+    );
   }
 
   /** Find orders of all customers, by default newest first. */
   findOrders(query?: types.FindOrdersQuery, options?: RequestOptions): List<types.Order> {
-    return new List(this, "/v1/orders", query, options);
+    return new List(
+      this,
+      "/v1/orders",
+      queryOf(query, "limit cursor id reference state fulfilment from to sku order", options),
+      optionsOf(options),
+    );
   }
 
   /** Make any number of purchases. Each is done or refused by itself. */
@@ -224,12 +288,23 @@ export class Operations extends Transport {
     orders: readonly types.PurchaseRow[],
     options?: RequestOptions,
   ): Promise<BulkResult<types.Order, types.RefusedPurchase>> {
-    return sendRows(this, "/v1/orders", "orders", orders, options);
+    return sendRows(
+      this,
+      "/v1/orders",
+      "orders",
+      orders,
+      writeOptions(
+        {},
+        "currency discount expected_total hold_seconds metadata reference replaces ship tax_included wallet_amount",
+        options,
+      ),
+    );
   }
 
   /** Show an order. */
-  async getOrderByRef(ref: string, options?: RequestOptions): Promise<types.Order> {
-    return this.request("GET", path`/v1/orders/${ref}`, options);
+  getOrderByRef(ref: string, options?: RequestOptions): Promise<types.Order>;
+  async getOrderByRef(ref: string, ...options: unknown[]): Promise<types.Order> {
+    return this.request("GET", path`/v1/orders/${ref}`, optionsOf(...options));
   }
 
   /**
@@ -237,12 +312,12 @@ export class Operations extends Transport {
    * provider.
    */
   async captureOrderByRef(ref: string, body?: types.Capture, options?: RequestOptions): Promise<types.Order> {
-    return this.request("POST", path`/v1/orders/${ref}/capture`, { ...options, body });
+    return this.request("POST", path`/v1/orders/${ref}/capture`, { ...writeOptions(body, "reference", options), body });
   }
 
   /** Move the end of a hold to a later time. */
   async extendOrderByRef(ref: string, body: types.Extension, options?: RequestOptions): Promise<types.Order> {
-    return this.request("POST", path`/v1/orders/${ref}/extend`, { ...options, body });
+    return this.request("POST", path`/v1/orders/${ref}/extend`, { ...writeOptions(body, "", options), body });
   }
 
   /** Refund lines or an amount, cancel units that have not been shipped, or record a chargeback. */
@@ -252,7 +327,10 @@ export class Operations extends Transport {
     body: types.NewRefund,
     options?: RequestOptions,
   ): Promise<types.Order> {
-    return this.request("PUT", path`/v1/orders/${ref}/refunds/${refund}`, { ...options, body });
+    return this.request("PUT", path`/v1/orders/${ref}/refunds/${refund}`, {
+      ...writeOptions(body, "amount if_version lines reference settled tax to unshipped", options),
+      body,
+    });
   }
 
   /**
@@ -265,12 +343,16 @@ export class Operations extends Transport {
     body: types.NewVoid,
     options?: RequestOptions,
   ): Promise<types.Order> {
-    return this.request("POST", path`/v1/orders/${ref}/refunds/${refund}/void`, { ...options, body });
+    return this.request("POST", path`/v1/orders/${ref}/refunds/${refund}/void`, {
+      ...writeOptions(body, "if_version", options),
+      body,
+    });
   }
 
   /** End a hold, and make sure that the order is never paid. */
-  async releaseOrderByRef(ref: string, options?: RequestOptions): Promise<types.Order> {
-    return this.request("POST", path`/v1/orders/${ref}/release`, options);
+  releaseOrderByRef(ref: string, options?: RequestOptions): Promise<types.Order>;
+  async releaseOrderByRef(ref: string, ...options: unknown[]): Promise<types.Order> {
+    return this.request("POST", path`/v1/orders/${ref}/release`, writeOptions({}, "adjustment if_version", ...options));
   }
 
   /** Ship committed units. */
@@ -280,7 +362,10 @@ export class Operations extends Transport {
     body?: types.NewShipment,
     options?: RequestOptions,
   ): Promise<types.Order> {
-    return this.request("PUT", path`/v1/orders/${ref}/shipments/${shipment}`, { ...options, body });
+    return this.request("PUT", path`/v1/orders/${ref}/shipments/${shipment}`, {
+      ...writeOptions(body, "if_version lines reference", options),
+      body,
+    });
   }
 
   /** Give a tracking number to a shipment that has none. */
@@ -290,7 +375,10 @@ export class Operations extends Transport {
     body: types.Tracking,
     options?: RequestOptions,
   ): Promise<types.Order> {
-    return this.request("PUT", path`/v1/orders/${ref}/shipments/${shipment}/reference`, { ...options, body });
+    return this.request("PUT", path`/v1/orders/${ref}/shipments/${shipment}/reference`, {
+      ...writeOptions(body, "", options),
+      body,
+    });
   }
 
   /** Take back a shipment whose parcel never left. */
@@ -300,11 +388,17 @@ export class Operations extends Transport {
     body: types.NewVoid,
     options?: RequestOptions,
   ): Promise<types.Order> {
-    return this.request("POST", path`/v1/orders/${ref}/shipments/${shipment}/void`, { ...options, body });
+    return this.request("POST", path`/v1/orders/${ref}/shipments/${shipment}/void`, {
+      ...writeOptions(body, "if_version", options),
+      body,
+    });
   }
 
   /** Sum sales and refunds by day and currency. */
   async reportSales(query?: types.ReportSalesQuery, options?: RequestOptions): Promise<types.SalesReport> {
-    return this.request("GET", "/v1/reports/sales", { ...options, query });
+    return this.request("GET", "/v1/reports/sales", {
+      ...optionsOf(options),
+      query: queryOf(query, "from to zone", options),
+    });
   }
 }

@@ -1,0 +1,72 @@
+// Decides what an answer proves. An answer counts only if it is kassa's, and answers this request: a gateway has answers
+// of its own, and a broken proxy may deliver the answer to another request.
+
+import { CursorExpired, Refused } from "./errors.js";
+import type { Problem } from "./generated/types.js";
+import { fitsProblem, fitsResult, type Question } from "./shapes.js";
+
+const TEMPORARY_STATUSES = [408, 429, 500, 502, 503, 504];
+
+export interface Success {
+  value: object;
+  requestId?: string;
+}
+
+export interface Failure {
+  reason: string;
+  isTemporary: boolean;
+  mayHaveArrived: boolean;
+  status?: number;
+  retryAfterMs?: number;
+  refusal?: Refused;
+  cause?: unknown;
+}
+
+export function interpret(question: Question, key: string, response: Response, text: string): Success | Failure {
+  const { status, headers } = response;
+  const value = parseObject(text);
+  const problem =
+    status >= 400 && String(value?.type).startsWith("urn:kassa:problem:") ? (value as Problem) : undefined;
+  const requestId = headers.get("Kassa-Request-Id") ?? undefined;
+  const echo = headers.get("Idempotency-Key");
+  // kassa and its nginx make a key up if they got none, could not read the request's head, or found the key invalid.
+  const isMadeUp =
+    echo === requestId || status === 414 || status === 431 || (problem?.code === "bad_key" && !isValidKey(key));
+  const hasKey = echo === key || (echo !== null && !isMadeUp);
+  const failure = { status, retryAfterMs: parseRetryAfter(headers.get("Retry-After") ?? "") };
+
+  if (hasKey ? echo !== key : problem && !fitsProblem(question, problem)) {
+    const reason = `the answer with status ${status} belongs to another request`;
+    return { status, reason, isTemporary: true, mayHaveArrived: true };
+  }
+  if (status === 200 && value && fitsResult(question, value)) return { value, requestId };
+  const isTemporary = response.ok || TEMPORARY_STATUSES.includes(status);
+  if (!problem) {
+    // Unlike kassa, a gateway may answer 408 or 503 after it has passed the request on. A browser gives a redirect status 0.
+    const isTurnedAway = status === 0 || (status >= 300 && status <= 431 && status !== 408 && status !== 409);
+    const reason = `the answer with status ${status} is not from kassa`;
+    return { ...failure, reason, isTemporary, mayHaveArrived: !isTurnedAway };
+  }
+  const mayHaveArrived = status >= 500 && status !== 501 && status !== 503;
+  const Refusal = problem.code === "cursor_expired" ? CursorExpired : Refused;
+  const refusal = isTemporary || mayHaveArrived ? undefined : new Refusal(problem, requestId);
+  return { ...failure, reason: problem.detail, isTemporary, mayHaveArrived, refusal };
+}
+
+/** A refusal that comes before kassa has looked at the request's account says nothing about an earlier attempt. */
+export const endsDoubt = ({ status, code }: Refused) =>
+  ![401, 403, 405, 413, 414, 431, 501].includes(status) &&
+  !["no_such_path", "bad_request", "upgrade_needed"].includes(code);
+
+const isValidKey = (key: string) => /^[!-~]{1,255}$/.test(key);
+
+function parseObject(text: string): Record<string, unknown> | undefined {
+  try {
+    return text.trimStart().startsWith("{") ? JSON.parse(text) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+const parseRetryAfter = (text: string) =>
+  /^\d*$/.test(text) ? Number(text) * 1000 : Date.parse(text) - Date.now() || 0;

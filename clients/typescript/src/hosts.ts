@@ -1,0 +1,42 @@
+// What the `fetch` of Node, of browsers and of other hosts does and throws.
+
+/** A host may send a request again when a reused connection breaks, as Chromium and Bun do. Node is known not to. */
+export function mayResendUnseen(): boolean {
+  const host = globalThis as { process?: { versions?: { undici?: string } }; navigator?: { userAgent?: string } };
+  // Other hosts imitate Node's `process`. Node 20 has no `navigator`.
+  return !(host.process?.versions?.undici && (host.navigator?.userAgent ?? "Node.js").startsWith("Node.js"));
+}
+
+interface Thrown {
+  name?: string;
+  message?: string;
+  code?: unknown;
+  syscall?: string;
+  cause?: Thrown;
+}
+
+/** How Node, browsers, Bun, Deno, workerd and node-fetch word a failure of the network, or a time limit. */
+const NETWORK = /fetch ?(failed|error)|failed to fetch|load failed|sending request|network|connect|socket|timed? ?out/i;
+const SYSTEM_CODE = /^(ECONN|EHOST|ENET|EPIPE|ENOTFOUND|EAI_|ETIMEDOUT|UND_ERR|FailedToOpenSocket|Malformed_HTTP)/;
+/** The message of a bug in a wrapper of `fetch` may quote any name. */
+const BUG = /is not (a|an|defined)\b|cannot (read|set) propert|can't access/i;
+
+/** Whether `fetch` has thrown because of the network, and not for a reason of the program or its framework. */
+export function isNetworkFailure(thrown: unknown): boolean {
+  const error: Thrown = Object(thrown);
+  // Next.js steers its rendering with errors that have a `digest`.
+  if ("digest" in error || BUG.test(`${error.message}`)) return false;
+  // A message may quote the URL, with any word in its ids.
+  const text = `${error.name} ${error.code} ${error.message}`.replace(/https?:\S+/g, "");
+  return NETWORK.test(text) || [error.code, error.cause?.code].some((code) => SYSTEM_CODE.test(`${code}`));
+}
+
+/** Node's reason for a failure. Browsers do not say why a request has failed. */
+export function diagnose(thrown: unknown): { reason: string; isUnsent: boolean; isWrongUrl: boolean } {
+  const cause: Thrown = (thrown as Thrown | undefined)?.cause ?? {};
+  const reason = String(cause.code ?? cause.message ?? thrown);
+  const isWrongUrl = /^bad port$|CERT|^UNABLE_TO_VERIFY|^ERR_SSL_(WRONG_VERSION|PACKET_LENGTH)/.test(reason);
+  const isUnconnected =
+    cause.syscall === "connect" || /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(reason);
+  return { reason, isUnsent: isWrongUrl || isUnconnected, isWrongUrl };
+}

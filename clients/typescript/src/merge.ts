@@ -1,0 +1,146 @@
+// Sends the purchases of one turn of the event loop as bulk requests, and its lookups of items as lists.
+//
+// A merged request gets one attempt. If that fails, each call goes on by itself, so that one bad row or one shard without a
+// leader holds up no other call for long.
+
+import type { Success } from "./answers.js";
+import { batchesOfIds, batchesOfRows, linesOf, type Row } from "./batches.js";
+import type { BulkResult } from "./bulk.js";
+import { Call } from "./call.js";
+import { type Query, Rows } from "./encoding.js";
+import { Refused } from "./errors.js";
+import type { Item, Order, Problem, RefusedPurchase } from "./generated/types.js";
+import type { Page } from "./lists.js";
+import { ID_OF_ROW } from "./shapes.js";
+
+const PURCHASE = /^\/v1\/customers\/([^/?]+)\/orders\/([^/?]+)$/;
+const LOOKUP = /^\/v1\/items\/([^/?]+)$/;
+
+interface Waiter {
+  call: Call;
+  resolve(value: object | Promise<object>): void;
+  reject(error: unknown): void;
+}
+
+type Purchase = Waiter & Row & { orderId: string };
+type Lookup = Waiter & { sku: string };
+
+export class Merger {
+  #purchases = new Map<string, Purchase>();
+  #lookups: Lookup[] = [];
+
+  /** Returns the call's result, or nothing if the call must go by itself. */
+  add(call: Call): Promise<object> | undefined {
+    const [, sku] = (call.method === "GET" && LOOKUP.exec(call.target)) || [];
+    if (sku) return this.#wait(call, (waiter) => this.#lookups.push({ ...waiter, sku: decodeURIComponent(sku) }));
+
+    const ids = call.method === "PUT" && PURCHASE.exec(call.target);
+    if (!ids || !call.body?.startsWith('{"')) return undefined;
+    const name = { customer: decodeURIComponent(ids[1]!), id: decodeURIComponent(ids[2]!) };
+    const orderId = idOfOrder(name);
+    // kassa refuses a whole request that has an order twice.
+    if (this.#purchases.has(orderId)) return undefined;
+    const json = `${JSON.stringify(name).slice(0, -1)},${call.body.slice(1)}`;
+    const lines = linesOf(JSON.parse(call.body));
+    return this.#wait(call, (waiter) => this.#purchases.set(orderId, { ...waiter, orderId, json, lines }));
+  }
+
+  #wait(call: Call, enqueue: (waiter: Waiter) => void): Promise<object> {
+    if (this.#purchases.size + this.#lookups.length === 0) afterThisTurn(() => this.#flush());
+    return new Promise((resolve, reject) => enqueue({ call, resolve, reject }));
+  }
+
+  #flush(): void {
+    const [purchases, lookups] = [[...this.#purchases.values()], this.#lookups];
+    [this.#purchases, this.#lookups] = [new Map(), []];
+    for (const batch of batchesOfRows(purchases)) {
+      const body = new Rows(
+        "orders",
+        batch.map(({ json }) => json),
+      );
+      sendMerged(batch, "POST", "/v1/orders", { body }, settlePurchases);
+    }
+    for (const id of batchesOfIds(lookups.map(({ sku }) => sku))) {
+      const skus = new Set(id);
+      sendMerged(
+        lookups.filter(({ sku }) => skus.has(sku)),
+        "GET",
+        "/v1/items",
+        { query: { id } },
+        settleLookups,
+      );
+    }
+  }
+}
+
+async function sendMerged<W extends Waiter>(
+  waiters: W[],
+  method: string,
+  path: string,
+  input: { query?: Query; body?: Rows },
+  settle: (waiters: W[], answer: Success) => void,
+): Promise<void> {
+  const { call, resolve } = waiters[0]!;
+  if (waiters.length === 1) return resolve(call.send());
+  try {
+    const result = await new Call(call.addresses, call.options, method, path, input).attempt();
+    if ("value" in result) return settle(waiters, result);
+    // A refusal of the whole request may be due to one row, or to the request's size. No row has had its attempt then.
+    const isAttempt = result.isTemporary || result.mayHaveArrived;
+    for (const { call, resolve } of waiters) resolve(call.send(isAttempt ? result : undefined));
+  } catch (error) {
+    for (const { reject } of waiters) reject(error);
+  }
+}
+
+const idOfOrder = ID_OF_ROW["/v1/orders"]!;
+
+function settlePurchases(purchases: Purchase[], { value, requestId }: Success): void {
+  const { done, refused } = value as BulkResult<Order, RefusedPurchase>;
+  const byId = new Map(purchases.map((purchase) => [purchase.orderId, purchase]));
+  for (const order of done) byId.get(idOfOrder(order))!.resolve(order);
+  for (const row of refused) byId.get(idOfOrder(row))!.reject(new Refused(withoutRow(row.problem), requestId));
+}
+
+/** Makes a pointer such as `/orders/3/discount` point into the caller's own body. */
+function withoutRow(problem: Problem): Problem {
+  const cut = (text: string) => text.replace(/^\/orders\/\d+/, "");
+  return problem.pointer ? { ...problem, pointer: cut(problem.pointer), detail: cut(problem.detail) } : problem;
+}
+
+function settleLookups(lookups: Lookup[], { value, requestId }: Success): void {
+  const items = new Map((value as Page<Item>).data.map((item) => [item.sku, item]));
+  const answered = new Set<string>();
+  for (const { sku, resolve, reject } of lookups) {
+    const item = items.get(sku);
+    if (!item) reject(new Refused(itemNotFound(sku), requestId));
+    // Each caller may change its item.
+    else resolve(answered.has(sku) ? JSON.parse(JSON.stringify(item)) : item);
+    answered.add(sku);
+  }
+}
+
+/** What kassa answers to a single lookup. */
+const itemNotFound = (sku: string): Problem => ({
+  type: "urn:kassa:problem:item_not_found",
+  title: "No such item",
+  status: 404,
+  detail: `there is no item "${sku}" here`,
+  code: "item_not_found",
+  item_id: sku,
+});
+
+/** A microtask would come too early for the calls that a server makes for its other connections in this turn. */
+function afterThisTurn(task: () => void): void {
+  const host = globalThis as { setImmediate?: (task: () => void) => void };
+  if (host.setImmediate) {
+    host.setImmediate(task);
+  } else {
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => {
+      port1.close();
+      task();
+    };
+    port2.postMessage(0);
+  }
+}

@@ -1,0 +1,125 @@
+// The TypeScript client under what its hosts do to `fetch` and to modules. tests/hosts has the real hosts.
+
+import assert from "node:assert/strict";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import * as esm from "../../clients/typescript/dist/index.js";
+import * as esmWebhooks from "../../clients/typescript/dist/webhooks.js";
+import { startProxy } from "./proxy.mjs";
+
+const { Kassa } = esm;
+const url = "http://kassa.test";
+const problem = (status, code) =>
+  Response.json({ type: `urn:kassa:problem:${code}`, code, status, detail: code }, { status });
+const failWith = (error) => () => Promise.reject(error);
+
+/** A `fetch` that takes these steps, and then answers with the customer. */
+function fetchWith(t, ...steps) {
+  return t.mock.fn(async () => (steps.shift() ?? (() => Response.json({ id: "c" })))());
+}
+
+test("an error of the program or its framework is not repeated, and reaches the caller unchanged", async (t) => {
+  for (const error of [
+    Object.assign(new Error("Route /network couldn't be rendered statically"), { digest: "DYNAMIC_SERVER_USAGE" }),
+    Object.assign(new Error("no static page for http://kassa.test/v1/items/socket"), {
+      code: "NEXT_STATIC_GEN_BAILOUT",
+    }),
+    new TypeError("Cannot read properties of undefined (reading 'connection')"),
+    new RangeError("the budget of requests is spent"),
+    "a string",
+  ]) {
+    for (const call of [
+      (kassa) => kassa.getCustomer("c"),
+      (kassa) => kassa.putCustomer("c"),
+      (kassa) => kassa.putCustomers([{ id: "c" }]),
+      (kassa) => kassa.listItems().toArray(),
+      (kassa) => kassa.follow().next(),
+      (kassa) => Promise.all([kassa.getItem("a"), kassa.getItem("b")]),
+    ]) {
+      const fetch = t.mock.fn(failWith(error));
+      await assert.rejects(call(new Kassa({ url, fetch, retryMs: 0, merge: true })), (thrown) => thrown === error);
+      assert.equal(fetch.mock.callCount(), 1);
+    }
+  }
+});
+
+test("a failure of the network is repeated, in the words of each host", async (t) => {
+  for (const error of [
+    ...["fetch failed", "Failed to fetch", "Load failed", "NetworkError when attempting to fetch resource."].map(
+      TypeError,
+    ),
+    Object.assign(new TypeError("Malformed_HTTP_Response fetching"), { code: "Malformed_HTTP_Response" }),
+    Object.assign(new Error("read"), { code: "ECONNRESET" }),
+    new Error("Network connection lost."),
+    new DOMException("The operation was aborted due to timeout", "TimeoutError"),
+  ]) {
+    assert.equal((await new Kassa({ url, fetch: fetchWith(t, failWith(error)) }).getCustomer("c")).id, "c");
+  }
+});
+
+test("the host's error hides no doubt about a write", async (t) => {
+  const [bug, stop] = [new RangeError("a bug"), new DOMException("The user has left", "AbortError")];
+  async function check(cause, ...steps) {
+    const fetch = fetchWith(t, ...steps, failWith(cause));
+    await assert.rejects(new Kassa({ url, fetch }).putCustomer("c"), { name: "OutcomeUnknown", cause });
+  }
+  await Promise.all([check(bug, failWith(new TypeError("fetch failed"))), check(stop)]);
+});
+
+test("a wrapper of fetch that drops the signal does not hold a call up", { timeout: 60_000 }, async () => {
+  for (const fetch of [() => new Promise(() => {}), async () => new Response(new ReadableStream())])
+    await assert.rejects(new Kassa({ url, fetch, timeoutMs: 1, retryMs: 0 }).getItem("mug"), /no answer within 1 ms/);
+});
+
+test("https to a port without TLS fails at the first attempt, and leaves no doubt", async (t) => {
+  const url = (await startProxy(t, null)).url.replace("http", "https");
+  const fetch = t.mock.fn(globalThis.fetch);
+  await assert.rejects(new Kassa({ url, fetch, retryMs: 5000 }).putCustomer("c"), { name: "Unavailable" });
+  assert.equal(fetch.mock.callCount(), 1);
+});
+
+test("where a request may be resent unseen, kassa's 503 and 429 leave a write in doubt", async (t) => {
+  async function outcomes() {
+    const cases = [
+      ["putCustomer", 503, "unavailable"],
+      ["putCustomer", 429, "overloaded"],
+      ["putCustomer", 401, "unauthorized"],
+      ["getCustomer", 503, "unavailable"],
+    ];
+    const outcomeOf = ([method, ...answer]) =>
+      new Kassa({ url, retryMs: 0, fetch: async () => problem(...answer) })[method]("c").catch(({ name }) => name);
+    return Promise.all(cases.map(outcomeOf));
+  }
+  assert.deepEqual(await outcomes(), ["Unavailable", "Unavailable", "Refused", "Unavailable"]);
+  const original = Object.getOwnPropertyDescriptor(globalThis, "navigator") ?? { value: undefined };
+  Object.defineProperty(globalThis, "navigator", { value: { userAgent: "Mozilla/5.0" }, configurable: true });
+  t.after(() => Object.defineProperty(globalThis, "navigator", original));
+  assert.deepEqual(await outcomes(), ["OutcomeUnknown", "OutcomeUnknown", "Refused", "Unavailable"]);
+});
+
+test("instanceof and isRefused hold between the ES module and the CommonJS copy", async () => {
+  const require = createRequire(new URL("../../clients/typescript/", import.meta.url));
+  const [cjs, cjsWebhooks] = [require("kassa-client"), require("kassa-client/webhooks")];
+  const classes = Object.keys(esm).filter((name) => /^[A-Z]/.test(name));
+  assert.notEqual(cjs.Kassa, esm.Kassa);
+  for (const [one, other] of [
+    [esm, cjs],
+    [cjs, esm],
+  ]) {
+    for (const name of classes) {
+      const object = Object.create(one[name].prototype);
+      const expected = classes.filter((base) => Object.prototype.isPrototypeOf.call(one[base].prototype, object));
+      assert.deepEqual(
+        classes.filter((base) => object instanceof other[base]),
+        expected,
+      );
+    }
+    const error = await new one.Kassa({ url, fetch: async () => problem(409, "id_reused") })
+      .putCustomer("c")
+      .catch((it) => it);
+    assert.deepEqual([other.isRefused(error, "id_reused"), other.isRefused(null, "id_reused")], [true, false]);
+    class SoldOut extends other.Refused {}
+    assert.deepEqual([error instanceof SoldOut, new SoldOut(error.problem) instanceof SoldOut], [false, true]);
+  }
+  assert.throws(() => cjsWebhooks.verifyWebhook("{}", {}, "AAAA"), esmWebhooks.WebhookVerificationError);
+});

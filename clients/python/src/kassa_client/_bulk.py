@@ -1,21 +1,22 @@
-"""Splits any number of rows into requests that keep to kassa's limits."""
+"""Sends any number of rows in order, in as many requests as they need."""
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from typing import Any, Generic, TypeVar
-from uuid import uuid4
 
+from ._answers import ROWS, Json
+from ._batches import BYTES_MAX, LINES_MAX, batches, lines_of
+from ._call import checked_key
 from ._codec import decode, encode, to_bytes
-from ._errors import KassaError, Refused
+from ._errors import KassaError, OutcomeUnknown, Refused
 from ._transport import AsyncTransport, Transport
 from .types import Problem
 
-ROWS_MAX = 128
-LINES_MAX = 8192
-# A body may have 1 MiB, with the object around the rows.
-BYTES_MAX = 2**20 - 32
+# An idempotency key may have 255 characters, with the rank before it.
+RANKED_KEY_LENGTH_MAX = 240
 
 Done = TypeVar("Done")
 Refusal = TypeVar("Refusal")
@@ -46,24 +47,27 @@ class Bulk(Generic[Done, Refusal]):
     ) -> None:
         self.done_type, self.refused_type, self.path = done, refused, path
         self.rows = encode(rows, f"/{field}")
-        if not all(isinstance(row, dict) for row in self.rows):
+        if not isinstance(self.rows, list) or not all(isinstance(row, dict) for row in self.rows):
             raise TypeError(f"{field} must be a list of dictionaries")
-        self.bodies = [{field: batch} for batch in batches(self.rows, (LINES_MAX, _lines_of), (BYTES_MAX, _bytes_of))]
-        # kassa combines the key with each row's content, so one key serves all requests.
-        self.key = key or uuid4().hex
+        self.key = checked_key(key)
+        self.requests = [
+            ({field: batch}, f"{rank}~{self.key[-RANKED_KEY_LENGTH_MAX:]}" if rank else self.key)
+            for rank, run in _runs(self.rows, path.removeprefix("/v1/"))
+            for batch in batches(run, (LINES_MAX, lines_of), (BYTES_MAX, _bytes_of))
+        ]
         self.result: BulkResult[Done, Refusal] = BulkResult([], [])
         self.offset = 0
 
     def send(self, transport: Transport) -> BulkResult[Done, Refusal]:
         with self._reporting_progress():
-            for body in self.bodies:
-                self._add(transport.request("POST", self.path, body=body, idempotency_key=self.key))
+            for body, key in self.requests:
+                self._add(transport.request("POST", self.path, body=body, idempotency_key=key))
         return self.result
 
     async def send_async(self, transport: AsyncTransport) -> BulkResult[Done, Refusal]:
         with self._reporting_progress():
-            for body in self.bodies:
-                self._add(await transport.request("POST", self.path, body=body, idempotency_key=self.key))
+            for body, key in self.requests:
+                self._add(await transport.request("POST", self.path, body=body, idempotency_key=key))
         return self.result
 
     def _add(self, answer: Mapping[str, Any]) -> None:
@@ -77,6 +81,9 @@ class Bulk(Generic[Done, Refusal]):
         try:
             yield
         except KassaError as error:
+            if isinstance(error, OutcomeUnknown):
+                # A repeat derives the keys of its requests from the call's key again.
+                error.idempotency_key, error.args = self.key, (str(error), self.key, error.status)
             if self.offset == 0:
                 raise
             cause, remaining = error, self.rows[self.offset :]
@@ -93,23 +100,31 @@ class Bulk(Generic[Done, Refusal]):
         return problem
 
 
-def batches(rows: Iterable[Any], *limits: tuple[int, Callable[[Any], int]]) -> Iterator[list[Any]]:
-    """Splits into batches of up to 128 rows, whose sizes add up to at most each limit. An oversized row goes alone."""
-    batch: list[Any] = []
-    sums = [0] * len(limits)
+def _runs(rows: list[Json], collection: str) -> Iterator[tuple[int, list[Json]]]:
+    """Splits into runs of rows that may share a request, whose rows kassa works on at the same time, and their ranks.
+
+    An item's row has no id of its own: kassa skips a row that it has seen under the same key. So a row's key depends on
+    its rank, which is the number of later rows with its SKU. Counted from the end, ranks stay the same in `remaining`.
+    """
+    _, id_fields = ROWS[collection]
+    later = Counter(str(row.get("sku")) for row in rows)
+    run: list[Json] = []
+    run_ids: set[tuple[str, ...]] = set()
+    run_rank = 0
     for row in rows:
-        sizes = [size_of(row) for _, size_of in limits]
-        sums = [total + size for total, size in zip(sums, sizes)]
-        if batch and (len(batch) == ROWS_MAX or any(total > most for total, (most, _) in zip(sums, limits))):
-            yield batch
-            batch, sums = [], sizes
-        batch.append(row)
-    if batch:
-        yield batch
-
-
-def _lines_of(row: Mapping[str, Any]) -> int:
-    return len(row.get("lines") or [])
+        ids = {tuple(str(row.get(name)) for name in id_fields)}
+        if replaced := row.get("replaces"):
+            ids.add((str(row.get("customer")), str(replaced)))
+        sku = str(row.get("sku"))
+        later[sku] -= 1
+        rank = later[sku] if collection == "items" else 0
+        if run and (rank != run_rank or ids & run_ids):
+            yield run_rank, run
+            run, run_ids = [], set()
+        run.append(row)
+        run_ids |= ids
+        run_rank = rank
+    yield run_rank, run
 
 
 def _bytes_of(row: object) -> int:

@@ -1,13 +1,15 @@
 """The two clients: the generated operations, and a reader of the feed."""
 
-import asyncio
 import time
 from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass
 
+import anyio
+
 from ._errors import FeedGap
 from ._generated.operations import AsyncOperations, Operations
 from ._lists import Page
+from ._settings import seconds_of
 from .types import Event
 
 FORKED = "kassa.history.forked"
@@ -24,7 +26,7 @@ class FeedPage(Page[Event]):
 
 
 class Kassa(Operations):
-    """The blocking client for `/v1`, with a method for each operation. Threads may share a client."""
+    """The blocking client for `/v1`, with a method for each operation. Threads and forks may share a client."""
 
     def follow(
         self,
@@ -48,8 +50,9 @@ class Kassa(Operations):
         Raises:
             CursorExpired, FeedGap: if going on would miss events.
         """
+        types, poll_seconds = _with_forks(type), seconds_of("poll_seconds", poll_seconds)
         while True:
-            events = self.list_events(cursor=cursor, from_=from_, type=_with_forks(type), part=part, limit=limit)
+            events = self.list_events(cursor=cursor, from_=from_, type=types, part=part, limit=limit)
             for page in events.pages():
                 yield _check(page, allow_gap)
                 cursor = page.cursor
@@ -57,7 +60,7 @@ class Kassa(Operations):
 
 
 class AsyncKassa(AsyncOperations):
-    """The client for asyncio, with the methods of `Kassa`."""
+    """The client for asyncio and trio, with the methods of `Kassa`. Event loops may share a client."""
 
     async def follow(
         self,
@@ -71,18 +74,18 @@ class AsyncKassa(AsyncOperations):
         allow_gap: bool = False,
     ) -> AsyncIterator[FeedPage]:
         """Like `Kassa.follow`, for `async for`."""
+        types, poll_seconds = _with_forks(type), seconds_of("poll_seconds", poll_seconds)
         while True:
-            events = self.list_events(cursor=cursor, from_=from_, type=_with_forks(type), part=part, limit=limit)
+            events = self.list_events(cursor=cursor, from_=from_, type=types, part=part, limit=limit)
             async for page in events.pages():
                 yield _check(page, allow_gap)
                 cursor = page.cursor
-                await asyncio.sleep(_wait_after(page, poll_seconds))
+                await anyio.sleep(_wait_after(page, poll_seconds))
 
 
 def _with_forks(types: Sequence[str] | None) -> list[str] | None:
-    if isinstance(types, str):
-        types = [types]
-    return [*types, FORKED] if types else None
+    wanted = [types] if isinstance(types, str) else list(types or [])
+    return [*wanted, FORKED] if wanted else None
 
 
 def _check(page: Page[Event], allow_gap: bool) -> FeedPage:
@@ -93,5 +96,5 @@ def _check(page: Page[Event], allow_gap: bool) -> FeedPage:
 
 def _wait_after(page: Page[Event], poll_seconds: float) -> float:
     if not page.has_more:
-        return poll_seconds
+        return max(poll_seconds, 0)
     return 0 if page.data else EMPTY_PAGE_WAIT_SECONDS

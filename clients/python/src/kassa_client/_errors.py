@@ -1,5 +1,7 @@
 """The errors. Each keeps its arguments in `args`, so that a task queue can pickle the error."""
 
+import httpx
+
 from .types import Problem
 
 
@@ -8,6 +10,14 @@ class KassaError(Exception):
 
     def __str__(self) -> str:
         return str(self.args[0]) if self.args else ""
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # pickle would drop the cause, which says whether the rest of a bulk call may have taken effect.
+        cause = self.__cause__
+        if isinstance(cause, httpx.RequestError):
+            # httpx's error holds the request, and so the token.
+            cause = type(cause)(str(cause))
+        return type(self), self.args, {**vars(self), "__cause__": cause}
 
 
 class Refused(KassaError):

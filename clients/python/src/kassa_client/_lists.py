@@ -3,15 +3,12 @@
 from collections.abc import AsyncIterator, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
-from urllib.parse import urlencode
 
-from ._bulk import batches
+from ._batches import batches_of_ids
 from ._codec import decode, encode_fields
 from ._transport import AsyncTransport, Transport
 
 LIMIT_DEFAULT = 100
-# A URI may have 8 KiB, with its path.
-IDS_BYTES_MAX = 7000
 
 T = TypeVar("T")
 Sender = TypeVar("Sender")
@@ -43,8 +40,7 @@ class BaseList(Generic[Sender, T]):
             query["from"] = None
         if not isinstance(query.get("id"), list):
             return [query]
-        parts = batches(dict.fromkeys(query["id"]), (IDS_BYTES_MAX, lambda id: len(urlencode({"id": id})) + len("&")))
-        return [{**query, "id": ids} for ids in parts]
+        return [{**query, "id": ids} for ids in batches_of_ids(query["id"])]
 
     def _page_of(self, answers: list[dict[str, Any]]) -> Page[T]:
         if not answers:

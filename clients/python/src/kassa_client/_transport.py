@@ -1,29 +1,34 @@
-"""Sends the attempts of a call with httpx, blocking or async."""
+"""Makes the attempts of a call, blocking or async."""
 
-import asyncio
 import time
-from collections.abc import Sequence
-from typing import Any, Generic, TypeVar
+from collections.abc import Mapping, Sequence
+from types import EllipsisType
+from typing import Any
 
+import anyio
 import httpx
 from typing_extensions import Self
 
-from ._call import Call, Fields, Settings
+from ._answers import Json, Question
+from ._async_connections import AsyncPool, CallersAsyncClient
+from ._call import REQUEST_ERRORS, Call, Failure, origin_of
+from ._codec import encode_fields
+from ._connections import CallersClient, Pool
+from ._merging import Merger
+from ._settings import Settings, choose_timeout
 
-Http = TypeVar("Http", httpx.Client, httpx.AsyncClient)
+Fields = Mapping[str, object] | None
 
 
-class BaseTransport(Generic[Http]):
-    _http_type: type[Http]
-
+class Transport:
     def __init__(
         self,
         url: str | Sequence[str],
         *,
         token: str | None = None,
         retry_seconds: float = 30,
-        timeout: float = 15,
-        http_client: Http | None = None,
+        timeout: float | EllipsisType = ...,
+        http_client: httpx.Client | None = None,
     ) -> None:
         """Makes a client, which connects with its first call.
 
@@ -31,32 +36,27 @@ class BaseTransport(Generic[Http]):
             url: The address of kassa's nginx, or those of several pods. An address is used until it fails.
             token: Needed if the cluster has tokens.
             retry_seconds: No attempt begins later than this after the call. 0 makes one attempt.
-            timeout: The seconds of silence that end an attempt. The default is longer than a pod takes to give up.
+            timeout: The seconds of silence that end an attempt. The default is 15, unless `http_client` sets its own.
             http_client: For a private CA or a proxy, for example. Closing this client closes that one.
         """
-        self._settings = Settings(url, token, retry_seconds, timeout)
-        self._http: Http = http_client or self._http_type()
-
-
-class Transport(BaseTransport[httpx.Client]):
-    _http_type = httpx.Client
+        if isinstance(http_client, httpx.AsyncClient):
+            raise TypeError("http_client must be an httpx.Client: an httpx.AsyncClient needs AsyncKassa")
+        self._settings = Settings(url, token, retry_seconds, choose_timeout(timeout, http_client))
+        self._connections = CallersClient(http_client) if http_client else Pool(self._settings.urls)
 
     def request(
         self, method: str, path: str, *, query: Fields = None, body: Fields = None, idempotency_key: str | None = None
     ) -> dict[str, Any]:
         """Sends any request of `/v1`, with repeats, and returns its JSON. Ids in `path` must be encoded."""
-        call = Call(self._settings, method, path, query, body, idempotency_key)
-        while True:
-            try:
-                response = self._http.send(call.next_request(self._http), follow_redirects=False)
-                if (result := call.handle_response(response)) is not None:
-                    return result
-            except httpx.RequestError as error:
-                call.handle_error(error)
+        call = Call(self._settings, _question(method, path, query, body), idempotency_key)
+        while isinstance(outcome := self._attempt(call), Failure):
+            call.record(outcome)
             time.sleep(call.wait)
+            call.check_deadline()
+        return outcome
 
     def close(self) -> None:
-        self._http.close()
+        self._connections.close()
 
     def __enter__(self) -> Self:
         return self
@@ -64,29 +64,76 @@ class Transport(BaseTransport[httpx.Client]):
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _attempt(self, call: Call) -> Json | Failure:
+        start = time.monotonic()
+        try:
+            response = self._connections.send(call)
+        except REQUEST_ERRORS as error:
+            # httpx takes the TimeoutError of a signal handler for a time-out of the socket, which cannot come so soon.
+            origin, seconds = origin_of(error), time.monotonic() - start
+            is_early = all(it is None or seconds < it for it in self._settings.timeout.as_dict().values())
+            if isinstance(origin, TimeoutError) and origin.errno is None and is_early:
+                raise origin from None
+            return call.judge_error(error)
+        return call.judge_response(response)
 
-class AsyncTransport(BaseTransport[httpx.AsyncClient]):
-    _http_type = httpx.AsyncClient
+
+class AsyncTransport:
+    def __init__(
+        self,
+        url: str | Sequence[str],
+        *,
+        token: str | None = None,
+        retry_seconds: float = 30,
+        timeout: float | EllipsisType = ...,
+        http_client: httpx.AsyncClient | None = None,
+        merge: bool = False,
+    ) -> None:
+        """Takes the options of `Kassa`, and one more.
+
+        Args:
+            merge: Sends the `place_order` calls of one turn of asyncio's event loop as bulk requests, and the
+                `get_item` calls as lists. Each call still gets its own answer, but a slow one delays the others.
+        """
+        if isinstance(http_client, httpx.Client):
+            raise TypeError("http_client must be an httpx.AsyncClient: an httpx.Client needs Kassa")
+        if not isinstance(merge, bool):
+            raise TypeError(f"merge must be True or False, but is {merge!r}")
+        self._settings = Settings(url, token, retry_seconds, choose_timeout(timeout, http_client))
+        self._connections = CallersAsyncClient(http_client) if http_client else AsyncPool(self._settings.urls)
+        self._merger = Merger(self._connections) if merge else None
 
     async def request(
         self, method: str, path: str, *, query: Fields = None, body: Fields = None, idempotency_key: str | None = None
     ) -> dict[str, Any]:
         """Like `Kassa.request`. A write whose task is cancelled may still take effect: wait 2 s before a repeat."""
-        call = Call(self._settings, method, path, query, body, idempotency_key)
-        while True:
-            try:
-                response = await self._http.send(call.next_request(self._http), follow_redirects=False)
-                if (result := call.handle_response(response)) is not None:
-                    return result
-            except httpx.RequestError as error:
-                call.handle_error(error)
-            await asyncio.sleep(call.wait)
+        call = Call(self._settings, _question(method, path, query, body), idempotency_key)
+        outcome = await self._merger.attempt(call) if self._merger and not idempotency_key else None
+        if outcome is None:
+            outcome = await self._attempt(call)
+        while isinstance(outcome, Failure):
+            call.record(outcome)
+            await anyio.sleep(call.wait)
+            call.check_deadline()
+            outcome = await self._attempt(call)
+        return outcome
 
     async def aclose(self) -> None:
-        await self._http.aclose()
+        await self._connections.aclose()
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
+
+    async def _attempt(self, call: Call) -> Json | Failure:
+        try:
+            response = await self._connections.send(call)
+        except REQUEST_ERRORS as error:
+            return call.judge_error(error)
+        return call.judge_response(response)
+
+
+def _question(method: str, path: str, query: Fields, body: Fields) -> Question:
+    return Question(method.upper(), path, encode_fields(query or {}), None if body is None else encode_fields(body))

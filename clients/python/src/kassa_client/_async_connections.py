@@ -1,0 +1,145 @@
+"""The connections of the async client. A connection serves only the process and the event loop that have opened it."""
+
+import asyncio
+import os
+from collections.abc import AsyncGenerator, Sequence
+from typing import Any
+from weakref import WeakKeyDictionary, WeakSet
+
+import anyio
+import httpx
+
+from ._call import Call
+from ._connections import CLOSED, BasePool
+
+# httpx's default.
+CONNECTIONS_MAX = 100
+# With more requests than this at once, each request costs a shared httpx client more processor time.
+SHARED_CONNECTIONS_MAX = 16
+
+# A process id and an event loop.
+Host = tuple[int, object]
+
+
+def current_host() -> Host:
+    try:
+        return os.getpid(), asyncio.get_running_loop()
+    except RuntimeError:
+        return os.getpid(), anyio.lowlevel.current_token()
+
+
+class LoopConnections:
+    """What is open in one event loop. All of it is closed when the loop ends."""
+
+    def __init__(self, by_host: dict[Host, "LoopConnections"], limit: int) -> None:
+        self.slots = anyio.Semaphore(limit)
+        self.idle: list[httpx.AsyncClient] = []
+        # httpcore's streams within the caller's httpx client.
+        self.streams: WeakSet[Any] = WeakSet()
+        self.lifetime = self._live(by_host, current_host())
+
+    @classmethod
+    async def current(cls, by_host: dict[Host, "LoopConnections"], limit: int) -> "LoopConnections":
+        connections = by_host.get(current_host())
+        if not connections:
+            connections = cls(by_host, limit)
+            await anext(connections.lifetime)
+        return connections
+
+    async def take_slot(self, call: Call) -> None:
+        if self.slots.value:
+            return self.slots.acquire_nowait()
+        with anyio.move_on_after(call.settings.timeout.pool):
+            return await self.slots.acquire()
+        raise httpx.PoolTimeout("all connections are in use")
+
+    async def _live(self, by_host: dict[Host, "LoopConnections"], host: Host) -> AsyncGenerator[None, None]:
+        # An event loop has no hook for its end, but asyncio and trio then close the async generators that are left.
+        by_host[host] = self
+        try:
+            yield
+        finally:
+            by_host.pop(host, None)
+            if host[0] == os.getpid():
+                with anyio.CancelScope(shield=True):
+                    for connection in [*self.idle, *self.streams]:
+                        await connection.aclose()
+
+
+class AsyncPool(BasePool):
+    def __init__(self, urls: Sequence[str]) -> None:
+        super().__init__(urls)
+        self._by_host: dict[Host, LoopConnections] = {}
+
+    async def send(self, call: Call) -> httpx.Response:
+        if self._is_closed:
+            raise RuntimeError(CLOSED)
+        self._forget_closed_loops()
+        connections = await LoopConnections.current(self._by_host, CONNECTIONS_MAX)
+        await connections.take_slot(call)
+        try:
+            return await self._send_on(connections.idle, call)
+        finally:
+            connections.slots.release()
+
+    async def aclose(self) -> None:
+        self._is_closed = True
+        if connections := self._by_host.get(current_host()):
+            await connections.lifetime.aclose()
+
+    async def _send_on(self, idle: list[httpx.AsyncClient], call: Call) -> httpx.Response:
+        http = idle.pop() if idle else httpx.AsyncClient(**self._http_options)
+        is_reusable = False
+        try:
+            response = await http.send(call.build_request(http))
+            is_reusable = not call.is_crossed(response)
+            return response
+        finally:
+            if is_reusable and not self._is_closed:
+                idle.append(http)
+            else:
+                with anyio.CancelScope(shield=True):
+                    await http.aclose()
+
+    def _forget_closed_loops(self) -> None:
+        """A loop that is closed by hand leaves its sockets to the garbage collector."""
+        for process, loop in list(self._by_host):
+            if isinstance(loop, asyncio.AbstractEventLoop) and loop.is_closed():
+                self._by_host.pop((process, loop), None)
+
+
+_by_client: WeakKeyDictionary[httpx.AsyncClient, dict[Host, LoopConnections]] = WeakKeyDictionary()
+
+
+class CallersAsyncClient:
+    """Sends with the httpx client that the caller has passed.
+
+    Calls wait here and not in that client's pool, where a cancelled call can use up a connection (httpcore#1093).
+    """
+
+    def __init__(self, http: httpx.AsyncClient) -> None:
+        self._http = http
+        # httpx has no public way to read a client's limit.
+        pool = getattr(getattr(http, "_transport", None), "_pool", None)
+        limit: int = getattr(pool, "_max_connections", CONNECTIONS_MAX)
+        self._limit = SHARED_CONNECTIONS_MAX if limit == CONNECTIONS_MAX else limit
+
+    async def send(self, call: Call) -> httpx.Response:
+        by_host = _by_client.setdefault(self._http, {})
+        connections = await LoopConnections.current(by_host, self._limit)
+        if any(other.streams for other in list(by_host.values()) if other is not connections):
+            advice = "leave http_client out, or make one for each loop"
+            raise RuntimeError(f"http_client has connections of another event loop or process: {advice}")
+        await connections.take_slot(call)
+        try:
+            response = await self._http.send(call.build_request(self._http), follow_redirects=False)
+        finally:
+            connections.slots.release()
+        if stream := response.extensions.get("network_stream"):
+            connections.streams.add(stream)
+        return response
+
+    async def aclose(self) -> None:
+        await self._http.aclose()
+        if connections := _by_client.get(self._http, {}).get(current_host()):
+            await connections.lifetime.aclose()

@@ -1,20 +1,20 @@
-"""Makes the calls of drivers.mjs with a Python client: one line of JSON for each call and reply. `driver.py CLASS`"""
+"""Makes the calls of drivers.mjs with a Python client. `driver.py CLASS`
+
+A line of the input has a call in JSON, or a list of calls that begin in one turn. A line of the output has one reply.
+"""
 
 import asyncio
 import json
-import ssl
+import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from datetime import date, datetime
-from decimal import Decimal
 from functools import cache
 
-import httpx
 import kassa_client
 
 IS_ASYNC = sys.argv[1] == "AsyncKassa"
-# Each client would otherwise load all public certificates.
-TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+FUNCTIONS = ("verify_webhook", "to_minor_units", "from_minor_units")
+os.environ["no_proxy"] = "*"
 
 
 @cache
@@ -23,8 +23,7 @@ def connect(text):
     for theirs, ours in (("retryMs", "retry_seconds"), ("timeoutMs", "timeout")):
         if theirs in options:
             options[ours] = options.pop(theirs) / 1000
-    http = (httpx.AsyncClient if IS_ASYNC else httpx.Client)(verify=TLS, trust_env=False)
-    return getattr(kassa_client, sys.argv[1])(**options, http_client=http)
+    return getattr(kassa_client, sys.argv[1])(**options)
 
 
 async def run(function):
@@ -32,8 +31,8 @@ async def run(function):
 
 
 async def call(options, name, fields, args):
-    if name == "verify_webhook":
-        return kassa_client.verify_webhook(*args)
+    if name in FUNCTIONS:
+        return getattr(kassa_client, name)(*args)
     method = getattr(connect(json.dumps(options)), name)
     page, count = fields.pop("page", False), fields.pop("events", 0)
     if "from" in fields:
@@ -52,19 +51,13 @@ async def call(options, name, fields, args):
 
 
 def to_json(value):
-    match value:
-        case Decimal():
-            return f"{value:f}"
-        case datetime():
-            return value.isoformat(timespec="milliseconds").replace("+00:00", "Z")
-        case date():
-            return value.isoformat()
-        case httpx.RequestError():
-            return repr(value)
-        case Exception():
-            ids = {"idempotencyKey": vars(value).get("idempotency_key"), "requestId": vars(value).get("request_id")}
-            return {"name": type(value).__name__, "message": str(value), "cause": value.__cause__, **vars(value), **ids}
-    return vars(value)
+    if not isinstance(value, Exception):
+        return kassa_client.to_json(value)
+    described = {"name": type(value).__name__, "message": str(value)}
+    if not isinstance(value, kassa_client.KassaError):
+        return described
+    ids = {"idempotencyKey": vars(value).get("idempotency_key"), "requestId": vars(value).get("request_id")}
+    return {**described, "cause": value.__cause__, **vars(value), **ids}
 
 
 async def reply(id, **request):
@@ -81,7 +74,8 @@ async def main():
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(100))
     replies = []
     while line := await asyncio.to_thread(sys.stdin.buffer.readline):
-        replies.append(asyncio.create_task(reply(**json.loads(line))))
+        calls = json.loads(line)
+        replies.extend(asyncio.create_task(reply(**it)) for it in (calls if isinstance(calls, list) else [calls]))
 
 
 asyncio.run(main())

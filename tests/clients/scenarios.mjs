@@ -18,14 +18,14 @@ import {
 } from "./proxy.mjs";
 
 export const times = (length, make) => Array.from({ length }, (_, n) => make(n));
-const failureOf = (call) =>
+export const failureOf = (call) =>
   call.then(
     () => assert.fail("the call has succeeded"),
     (error) => error,
   );
-const purchase = (sku, quantity = 1) => ({ lines: [{ sku, quantity }], payment: "external" });
-const fee = (sku) => ({ sku, quantity: 1, unit_price: "1", stock: false });
-const stock = (kassa, sku, count) =>
+export const purchase = (sku, quantity = 1) => ({ lines: [{ sku, quantity }], payment: "external" });
+export const fee = (sku) => ({ sku, quantity: 1, unit_price: "1", stock: false });
+export const stock = (kassa, sku, count) =>
   kassa.put_items([{ sku, price: "1", adjustment: { id: "first", count, reason: "test" } }]);
 
 const LOST_WRITES = {
@@ -35,6 +35,8 @@ const LOST_WRITES = {
   "a 504": afterForwarding(problem(504, "outcome_unknown")),
   "a proxy's 503": afterForwarding(answer(503, "<html>")),
   "a 200 without JSON": afterForwarding(answer(200, "<html>")),
+  "a gateway's own 200": answer(200, '{"message":"back soon"}'),
+  "a proxy's 408": afterForwarding(answer(408, "too slow")),
 };
 
 export const SCENARIOS = {
@@ -307,6 +309,76 @@ export const SCENARIOS = {
       ["BulkInterrupted", 128, rows.slice(128), "/rows/129/id"],
     );
     await assert.rejects(direct.put_customers(remaining), { name: "Refused", code: "bad_body" });
+  },
+
+  async "rows for one item take effect in order, however far apart they are"({ id, direct }) {
+    for (const between of [0, 127]) {
+      const sku = `${id}${between}`;
+      const others = (price) => times(between, (n) => ({ sku: `${id}-${price}-${n}`, price }));
+      const { done } = await direct.put_items(["5", "7", "5"].flatMap((price) => [{ sku, price }, ...others(price)]));
+      const prices = done.filter((item) => item.sku === sku).map(({ price }) => price);
+      assert.deepEqual([prices, (await direct.get_item(sku)).price], [["5", "7", "5"], "5"]);
+    }
+  },
+
+  async "the rest of an interrupted call with repeated rows takes effect once"({ id, direct, through }) {
+    const rows = ["5", "7", "5", "7"].map((price) => ({ sku: id, price }));
+    const { kassa } = await through([pass, pass, loseAnswer], { retryMs: 0 });
+    const { remaining, cause } = await failureOf(kassa.put_items(rows, { idempotency_key: "k".repeat(255) }));
+    assert.deepEqual([remaining, cause.idempotencyKey], [rows.slice(2), "k".repeat(255)]);
+    await direct.put_item(id, { price: "6" });
+    await direct.put_items(remaining, { idempotency_key: cause.idempotencyKey });
+    const entries = await direct.list_item_entries(id);
+    assert.deepEqual(entries.map(({ price }) => price).slice(0, 4), ["7", "6", "5", "7"]);
+  },
+
+  async "rows for one wallet or one order take effect in order"({ id, direct }) {
+    const change = (delta) => ({ id, adjustment: { id: delta, delta, reason: "test" } });
+    const wallets = await direct.put_customers(["5", "-3", "5"].map(change));
+    assert.deepEqual([wallets.done.length, (await direct.get_customer(id)).balance], [3, "2"]);
+    await stock(direct, id, 1);
+    const hold = { customer: id, ...purchase(id), hold_seconds: 600 };
+    const { done, refused } = await direct.place_orders([
+      { ...hold, id: "1" },
+      { ...hold, id: "2", replaces: "1" },
+      { ...hold, id: "2" },
+    ]);
+    assert.deepEqual(
+      [done.map(({ id }) => id), refused.map(({ problem }) => problem.code)],
+      [["1", "2"], ["id_reused"]],
+    );
+  },
+
+  async "money goes to minor units and back, and is never rounded"({ direct }) {
+    for (const [amount, currency, units] of [
+      ["14.5", "EUR", 1450],
+      ["0.29", "usd", 29],
+      ["1400", "JPY", 1400],
+      ["10", "HUF", 1000],
+      ["-1.005", "KWD", -1005],
+      ["0", "CLF", 0],
+    ]) {
+      assert.equal(await direct.to_minor_units(amount, currency), units);
+      assert.equal(await direct.from_minor_units(units, currency), amount);
+    }
+    await assert.rejects(direct.to_minor_units("1.005", "EUR"), /1\.005/);
+    await assert.rejects(direct.to_minor_units(0.1, "EUR"), { name: "TypeError" });
+    await assert.rejects(direct.from_minor_units(0.5, "EUR"), { name: "TypeError" });
+    for (const code of ["EUT", "XAU"]) await assert.rejects(direct.from_minor_units(1, code), RegExp(code));
+    await assert.rejects(direct.to_minor_units("1", null), /currency/);
+  },
+
+  async "a webhook passes with any of several secrets, with or without padding"({ direct, history }) {
+    const { body, headers, secret } = history.webhook;
+    const other = `whsec_${"A".repeat(32)}`;
+    const bare = secret.replace(/=+$/, "");
+    for (const secrets of [bare, `${secret}==`, `\ufeff${other}\n${bare}\n`, `${secret} ${other}`, [other, secret]])
+      assert.deepEqual(await direct.verify_webhook(body, headers, secrets), JSON.parse(body));
+    await assert.rejects(direct.verify_webhook(body, headers, [other, other]), { name: "WebhookVerificationError" });
+    for (const broken of ["", " ", [], "whsec_", "whsec_!hidden!"]) {
+      const { name, message } = await failureOf(direct.verify_webhook(body, headers, broken));
+      assert.ok(name !== "WebhookVerificationError" && !message.includes("hidden"), `${name}: ${message}`);
+    }
   },
 
   async "the feed reports a fork"({ connect, history }) {

@@ -1,4 +1,5 @@
 // Runs the scenarios with each client against real pods, and then lets all clients buy among faults.
+// ONLY is a pattern that picks scenarios by "client: name".
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
@@ -6,8 +7,10 @@ import { setMaxListeners } from "node:events";
 import { after, test } from "node:test";
 import { startKassa } from "../../clients/typescript/dist/testing.js";
 import { python, typescript } from "./drivers.mjs";
+import { FOREIGN_ANSWERS } from "./foreign.mjs";
 import { makeHistory, runKassa } from "./history.mjs";
-import { cutAnswer, loseAnswer, loseRequest, startProxy } from "./proxy.mjs";
+import { MERGING } from "./merging.mjs";
+import { afterForwarding, answer, cross, cutAnswer, loseAnswer, loseRequest, startProxy } from "./proxy.mjs";
 import { SCENARIOS, times } from "./scenarios.mjs";
 
 /** For each client. */
@@ -16,10 +19,17 @@ const KILLS = process.env.LONG ? 9 : 2;
 const BUYERS = 25;
 const PATIENCE_MS = 500_000;
 
+const merging = ({ connect, stop }) => ({
+  connect: (options) => connect({ ...options, merge: true }),
+  stop,
+  merges: true,
+});
 const drivers = Object.entries({
   TypeScript: typescript(),
   Python: python("Kassa"),
   "async Python": python("AsyncKassa"),
+  "merging TypeScript": merging(typescript()),
+  "merging Python": merging(python("AsyncKassa")),
 });
 after(() => {
   for (const [, { stop }] of drivers) stop();
@@ -43,37 +53,46 @@ test("scenarios", { concurrency: 20, timeout: PATIENCE_MS }, async (t) => {
     return scenario({ t, id: `a/b 茶?#%2F+${randomUUID()}`, url, history, connect, direct: connect({ url }), through });
   };
   await Promise.all(
-    drivers.flatMap(([client, { connect }]) =>
-      Object.entries(SCENARIOS).map(([name, scenario]) => t.test(`${client}: ${name}`, run(scenario, connect))),
+    drivers.flatMap(([client, { connect, merges }]) =>
+      Object.entries({ ...SCENARIOS, ...FOREIGN_ANSWERS, ...(merges && MERGING) })
+        .filter(([name]) => `${client}: ${name}`.match(process.env.ONLY ?? ""))
+        .map(([name, scenario]) => t.test(`${client}: ${name}`, run(scenario, connect))),
     ),
   );
 });
 
-/** Loses three of twenty requests or answers. */
-function* losses() {
-  for (let n = 0; ; n++) yield { 3: loseRequest, 9: loseAnswer, 16: cutAnswer }[n % 20];
+/** Of thirty requests, three are lost in some way, and three get an answer that is not theirs. */
+function* faults() {
+  const [backSoon, tooSlow] = [answer(200, '{"message":"back soon"}'), afterForwarding(answer(408, "too slow"))];
+  for (let n = 0; ; n++)
+    yield { 3: loseRequest, 7: cross, 12: loseAnswer, 18: backSoon, 22: cutAnswer, 27: tooSlow }[n % 30];
 }
 
-test(`${PURCHASES} purchases of each client take effect once, while messages are lost and pods are killed`, {
+test(`${PURCHASES} purchases of each client take effect once, while messages are lost or crossed and pods are killed`, {
   timeout: PATIENCE_MS,
 }, async (t) => {
   const { client, urls, data, killPod, stop } = await startKassa({ pods: 3 });
   t.after(stop);
   const total = PURCHASES * drivers.length;
-  await client.putItems([{ sku: "mug", price: "0.1", adjustment: { id: "first", count: total + 7, reason: "test" } }]);
+  await client.putItems([
+    { sku: "mug", price: "0.1", adjustment: { id: "first", count: total + 7, reason: "test" } },
+    { sku: "gone", price: "0.1" },
+  ]);
   let [begun, kills, killing] = [0, 0, Promise.resolve()];
 
   async function buy(kassa, customer) {
     await kassa.put_customers([{ id: customer, adjustment: { id: "first", delta: "100", reason: "test" } }]);
+    const place = (id, sku) => kassa.place_order(customer, id, { lines: [{ sku, quantity: 1 }], payment: "wallet" });
     const refs = [];
     for (let n = 0; n < PURCHASES / BUYERS; n++) {
       if (++begun % Math.ceil((total + 1) / (KILLS + 1)) === 0) {
         killing = killing.then(() => killPod(kills++ % urls.length));
         await killing;
       }
-      refs.push(
-        (await kassa.place_order(customer, `${n}`, { lines: [{ sku: "mug", quantity: 1 }], payment: "wallet" })).ref,
-      );
+      const order = await place(`${n}`, "mug");
+      assert.deepEqual([order.customer, order.id, order.state], [customer, `${n}`, "paid"]);
+      refs.push(order.ref);
+      if (n % 4 === 1) await assert.rejects(place(`refused ${n}`, "gone"), { code: "out_of_stock" });
     }
     assert.equal((await kassa.get_customer(customer)).balance, `${(1000 - refs.length) / 10}`);
     return refs;
@@ -89,16 +108,20 @@ test(`${PURCHASES} purchases of each client take effect once, while messages are
   }
 
   const results = await Promise.all(
-    drivers.map(async ([name, { connect }]) => {
-      const proxies = await Promise.all(urls.map((url) => startProxy(t, url, losses())));
+    drivers.map(async ([name, { connect, merges = false }]) => {
+      const proxies = await Promise.all(urls.map((url) => startProxy(t, url, faults())));
       const kassa = connect({ url: proxies.map(({ url }) => url), retryMs: 120_000 });
       const [mirrored, ...bought] = await Promise.all([
         mirror(kassa),
         ...times(BUYERS, (n) => buy(kassa, `${name} ${n}`)),
       ]);
-      const attempts = proxies.flatMap(({ requests }) => requests).filter(({ url }) => url.includes("/orders/")).length;
-      t.diagnostic(`${name}: ${attempts} attempts`);
-      assert.ok(attempts > PURCHASES);
+      const requests = proxies.flatMap(({ requests }) => requests);
+      const single = requests.filter(({ url }) => url.includes("/orders/")).length;
+      const merged = requests
+        .filter(({ url }) => url === "/v1/orders")
+        .flatMap(({ body }) => JSON.parse(body).orders).length;
+      t.diagnostic(`${name}: ${single} single and ${merged} merged attempts`);
+      assert.deepEqual([single + merged > 1.25 * PURCHASES, merged > 0], [true, merges]);
       return { mirrored, bought: bought.flat() };
     }),
   );

@@ -1,0 +1,181 @@
+"""What a host does to the Python client: forks, threads, signals, cancelled tasks, and several event loops."""
+
+import asyncio
+import os
+import pickle
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import httpx
+import pytest
+import trio
+from kassa_client import AsyncKassa, Kassa
+
+PURCHASE = {"lines": [{"sku": "fee", "quantity": 1, "unit_price": "1", "stock": False}], "payment": "external"}
+
+with_each_client = pytest.mark.parametrize("is_callers", [False, True], ids=["own connections", "http_client"])
+forks_among_threads = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+
+
+def run_in_fork(function):
+    if (child := os.fork()) == 0:
+        code = 1
+        try:
+            function()
+            code = 0
+        finally:
+            os._exit(code)
+    assert os.waitpid(child, 0)[1] == 0
+
+
+@forks_among_threads
+@with_each_client
+def test_a_fork_has_its_own_connection_and_leaves_that_of_its_parent(stub, is_callers):
+    with Kassa(stub.url, retry_seconds=0, http_client=httpx.Client() if is_callers else None) as kassa:
+        kassa.get_item("before")
+        run_in_fork(lambda: (kassa.get_item("child"), kassa.get_item("child"), kassa.close()))
+        kassa.get_item("after")
+    assert [it.connection for it in stub.seen] == [1, 2, 2, 1]
+
+
+@forks_among_threads
+@pytest.mark.parametrize("merge", [False, True])
+def test_a_fork_leaves_the_connection_of_an_open_event_loop(stub, merge):
+    kassa = AsyncKassa(stub.url, retry_seconds=0, **({"merge": True} if merge else {}))
+
+    async def main():
+        await kassa.get_item("before")
+        await asyncio.to_thread(run_in_fork, lambda: asyncio.run(kassa.get_item("child")))
+        await kassa.get_item("after")
+
+    asyncio.run(main())
+    assert [it.connection for it in stub.seen] == [1, 2, 1]
+
+
+def test_a_client_can_be_pickled_for_a_spawned_process(stub):
+    with Kassa(stub.url) as kassa:
+        kassa.get_item("mug")
+        assert pickle.loads(pickle.dumps(kassa)).get_item("cup").sku == "cup"
+    copy = pickle.loads(pickle.dumps(AsyncKassa(stub.url, merge=True)))
+    assert asyncio.run(copy.get_item("cup")).sku == "cup"
+
+
+def test_threads_get_their_own_answers_and_keep_their_connections(stub):
+    skus = [str(n) for n in range(300)]
+    with Kassa(stub.url, retry_seconds=0) as kassa, ThreadPoolExecutor(30) as threads:
+        assert [item.sku for item in threads.map(kassa.get_item, skus)] == skus
+    assert stub.opened <= 30
+    stub.wait_for(lambda: stub.closed == stub.opened)
+
+
+@with_each_client
+@pytest.mark.parametrize("error_type", [KeyboardInterrupt, TimeoutError])
+def test_the_exception_of_a_signal_handler_ends_a_call(stub, is_callers, error_type):
+    def interrupt(*_):
+        stub.answering.set()
+        raise error_type
+
+    def send_signal():
+        stub.wait_for(lambda: stub.seen)
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+
+    with Kassa(stub.url, timeout=600, http_client=httpx.Client() if is_callers else None) as kassa:
+        stub.answering.clear()
+        previous = signal.signal(signal.SIGUSR1, interrupt)
+        with pytest.raises(error_type):
+            threading.Thread(target=send_signal).start()
+            kassa.place_order("c", "1", **PURCHASE)
+        signal.signal(signal.SIGUSR1, previous)
+        assert kassa.place_order("c", "2", **PURCHASE).id == "2"
+    assert [it.connection for it in stub.seen] == [1, 2]
+
+
+def test_a_connection_is_dropped_after_a_crossed_answer(stub):
+    stub.keys = ["other"]
+    with Kassa(stub.url) as kassa:
+        kassa.get_item("mug")
+    stub.keys = ["other"]
+    asyncio.run(AsyncKassa(stub.url).get_item("mug"))
+    assert [it.connection for it in stub.seen] == [1, 2, 3, 4]
+
+
+@pytest.mark.parametrize("limit", [None, 2], ids=["own connections", "http_client"])
+def test_cancelled_tasks_use_up_no_connection(stub, limit):
+    http = limit and httpx.AsyncClient(limits=httpx.Limits(max_connections=limit))
+    kassa, waiting = AsyncKassa(stub.url, retry_seconds=0, timeout=20, http_client=http), []
+
+    async def cancel_the_next():
+        try:
+            await kassa.get_item("mug")
+        finally:
+            # The waiting call is cancelled just when it gets the connection.
+            waiting.pop().cancel()
+
+    async def main():
+        stub.answering.clear()
+        calls = [asyncio.create_task(cancel_the_next()) for _ in range(limit or 100)]
+        await asyncio.to_thread(stub.wait_for, lambda: len(stub.seen) == len(calls))
+        for call in calls:
+            waiting.append(asyncio.create_task(kassa.get_item("mug")))
+            await asyncio.sleep(0)
+            call.cancel()
+            await asyncio.wait([call])
+        stub.answering.set()
+        assert (await kassa.get_item("cup")).sku == "cup"
+
+    asyncio.run(main())
+
+
+@with_each_client
+def test_event_loops_in_turn_make_each_purchase_once_and_leave_nothing_open(stub, is_callers):
+    kassa = AsyncKassa(stub.url, retry_seconds=0, http_client=httpx.AsyncClient() if is_callers else None)
+    assert [asyncio.run(kassa.place_order("c", id, **PURCHASE)).id for id in "1234"] == list("1234")
+    stub.wait_for(lambda: stub.closed == 4)
+    asyncio.run(kassa.aclose())
+    with pytest.raises(RuntimeError, match="closed"):
+        asyncio.run(kassa.get_item("mug"))
+    assert len(stub.seen) == 4
+
+
+def test_event_loops_that_are_closed_by_hand_or_run_side_by_side_share_a_client(stub):
+    kassa = AsyncKassa(stub.url, retry_seconds=0)
+
+    def buy(id):
+        loop = asyncio.new_event_loop()
+        try:
+            return loop.run_until_complete(kassa.place_order("c", id, **PURCHASE)).id
+        finally:
+            loop.close()
+
+    ids = [str(n) for n in range(20)]
+    with ThreadPoolExecutor(4) as threads:
+        assert list(threads.map(buy, ids)) == ids
+
+
+def test_an_http_client_that_serves_another_event_loop_is_refused_before_it_sends(stub):
+    kassa = AsyncKassa(stub.url, timeout=5, retry_seconds=0, http_client=httpx.AsyncClient())
+
+    async def main():
+        await kassa.get_item("mug")
+        with pytest.raises(RuntimeError, match="another event loop"):
+            await asyncio.to_thread(asyncio.run, kassa.place_order("c", "1", **PURCHASE))
+        await kassa.get_item("mug")
+
+    asyncio.run(main())
+    assert [it.path for it in stub.seen] == ["/v1/items/mug"] * 2
+
+
+def test_trio_repeats_a_request_and_follows_the_feed(kassa, kassa_cluster, monkeypatch):
+    async def main():
+        # Nothing listens on port 0.
+        async with AsyncKassa(["http://127.0.0.1:0", *kassa_cluster.urls]) as client:
+            await client.put_customer("c")
+            feed = client.follow(poll_seconds=0)
+            pages = [await anext(feed), await anext(feed)]
+            await feed.aclose()
+            return pages
+
+    monkeypatch.setenv("no_proxy", "*")
+    assert trio.run(main)[1].cursor
+    assert kassa.get_customer("c").id == "c"

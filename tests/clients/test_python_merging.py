@@ -1,0 +1,90 @@
+"""What the shared scenarios cannot do to merged calls: cancel their tasks, and raise in their request."""
+
+import asyncio
+
+import httpx
+import pytest
+import trio
+from kassa_client import AsyncKassa
+
+PURCHASE = {"lines": [{"sku": "mug", "quantity": 1}], "payment": "wallet"}
+
+
+def start_purchases(kassa, ids):
+    return [asyncio.create_task(kassa.place_order("c", id, **PURCHASE)) for id in ids]
+
+
+def ids_of(request):
+    return "".join(row["id"] for row in request.body["orders"])
+
+
+def test_a_cancelled_caller_does_not_cancel_the_others(stub):
+    async def main():
+        stub.answering.clear()
+        first, second, third = start_purchases(AsyncKassa(stub.url, merge=True, retry_seconds=0), "123")
+        await asyncio.to_thread(stub.wait_for, lambda: stub.seen)
+        first.cancel()
+        await asyncio.wait([first])
+        stub.answering.set()
+        assert (first.cancelled(), (await second).id, (await third).id) == (True, "2", "3")
+
+    asyncio.run(main())
+    assert [ids_of(it) for it in stub.seen] == ["123"]
+
+
+def test_a_purchase_that_is_cancelled_before_its_request_leaves_is_not_sent(stub):
+    async def main():
+        http = httpx.AsyncClient(limits=httpx.Limits(max_connections=1))
+        kassa = AsyncKassa(stub.url, merge=True, retry_seconds=0, timeout=60, http_client=http)
+        stub.answering.clear()
+        calls = start_purchases(kassa, "123")
+        await asyncio.sleep(0)
+        calls[0].cancel()
+        await asyncio.to_thread(stub.wait_for, lambda: stub.seen)
+        # These two requests wait for the only connection.
+        for ids in ("45", "678"):
+            calls += start_purchases(kassa, ids)
+            for _ in range(5):
+                await asyncio.sleep(0)
+        for call in calls[3:6]:
+            call.cancel()
+        stub.answering.set()
+        await asyncio.wait(calls)
+        assert [call.result().id for call in calls if not call.cancelled()] == list("2378")
+
+    asyncio.run(main())
+    assert [ids_of(it) for it in stub.seen] == ["23", "78"]
+
+
+def test_an_exception_in_the_request_reaches_every_caller():
+    error = LookupError("from the caller's own transport")
+
+    def fail(_):
+        raise error
+
+    async def main():
+        kassa = AsyncKassa(
+            "http://kassa.test", merge=True, http_client=httpx.AsyncClient(transport=httpx.MockTransport(fail))
+        )
+        calls = asyncio.gather(*start_purchases(kassa, "12"), return_exceptions=True)
+        assert await asyncio.wait_for(calls, 60) == [error, error]
+
+    asyncio.run(main())
+
+
+def test_callers_of_one_item_share_no_object(kassa, kassa_cluster):
+    kassa.put_item("mug", prices={"EUR": "1"})
+
+    async def main():
+        async with AsyncKassa(kassa_cluster.urls, merge=True, http_client=httpx.AsyncClient(trust_env=False)) as client:
+            return await asyncio.gather(client.get_item("mug"), client.get_item("mug"))
+
+    first, second = asyncio.run(main())
+    first.prices.clear()
+    assert second.prices == {"EUR": 1}
+
+
+def test_merging_is_refused_under_trio(stub):
+    with pytest.raises(NotImplementedError, match="merge needs asyncio"):
+        trio.run(AsyncKassa(stub.url, merge=True).get_item, "mug")
+    assert stub.seen == []

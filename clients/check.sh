@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Lints, type-checks and tests both clients, and compares their generated files with the binary's OpenAPI document.
-#   check.sh KASSA               with LONG=1, each client makes 2,000 purchases among faults, and not 100
+#   check.sh KASSA               with LONG=1, each client makes 2,000 purchases among faults, and not 100,
+#                                and the last release's scenarios and READMEs run with today's clients
 #   check.sh --generate KASSA    only writes the generated files
 set -euo pipefail
 
@@ -29,14 +30,14 @@ fi
 # Files that are older than these checks are left as they are.
 added() { git diff --name-only --diff-filter=A 837e92ad -- "$@"; }
 mapfile -t scripts < <(added '*.[jt]s' '*.[cm][jt]s' '*.[jt]sx')
-mapfile -t python_tests < <(added 'tests/clients/*.py')
+mapfile -t python_tests < <(added 'tests/clients/*.py' 'tests/hosts/*.py' 'benches/clients/*.py')
 biome lint --error-on-warnings "${scripts[@]}"
-biome check --error-on-warnings clients tests/clients
+biome check --error-on-warnings clients tests/clients tests/hosts benches/clients
 npm --prefix clients/typescript run --silent build
 ruff check clients "${python_tests[@]}"
 ruff format --check clients "${python_tests[@]}"
 mypy --strict --python-version 3.10 clients/generator clients/python/src
 
 pip install --quiet --no-build-isolation --no-deps --force-reinstall clients/python
-pytest --quiet -p no:cacheprovider tests/clients/test_python.py
+pytest --quiet -p no:cacheprovider tests/clients/test_python*.py
 node --test --test-concurrency=1 --test-reporter=spec tests/clients/*.test.mjs

@@ -85,13 +85,13 @@ def result_of(operation: Operation) -> str:
     return form.format(", ".join(f"types.{it}" for it in operation.results))
 
 
-def signature(operation: Operation) -> str:
+def signature(operation: Operation, options: str = "options?: RequestOptions") -> str:
     parameters, fields = [f"{it}: string" for it in operation.ids], operation.input.fields
     if operation.kind == "bulk":
         parameters.append(f"{input_of(operation)}: readonly types.{annotation(fields[0].type)}")
     elif fields:
         parameters.append(f"{input_of(operation)}{'' if fields[0].is_required else '?'}: types.{operation.input.name}")
-    return f"{name_of(operation)}({', '.join([*parameters, 'options?: RequestOptions'])}): {result_of(operation)}"
+    return f"{name_of(operation)}({', '.join([*parameters, options])}): {result_of(operation)}"
 
 
 def optional_fields(operation: Operation, document: Document) -> str:
@@ -104,21 +104,22 @@ def optional_fields(operation: Operation, document: Document) -> str:
 
 def method(operation: Operation, document: Document) -> str:
     path = f"path`{operation.path.replace('{', '${')}`" if operation.ids else json.dumps(operation.path)
-    head, argument, fields = signature(operation), input_of(operation), optional_fields(operation, document)
+    argument, fields = input_of(operation), optional_fields(operation, document)
     request = f'this.request("{operation.method}", {path}, '
+    head = f"async {signature(operation)}"
+    # Without a body or a query, the options may also come after an empty one, as in the other methods.
+    overloaded_head = f"{signature(operation)};\nasync {signature(operation, '...options: unknown[]')}"
     if operation.kind == "list":
+        head = signature(operation)
         call = f"new List(this, {path}, queryOf(query, {fields}, options), optionsOf(options))"
     elif operation.kind == "bulk":
-        head = f"async {head}"
-        call = f'sendRows(this, {path}, "{argument}", {argument}, writeOptions({{}}, {fields}, options))'
+        head = overloaded_head
+        call = f'sendRows(this, {path}, "{argument}", {argument}, writeOptions({{}}, {fields}, ...options))'
     elif not operation.input.fields:
-        # The options may also come after an empty body, as in the methods that have one.
-        parameters = ", ".join([*(f"{it}: string" for it in operation.ids), "...options: unknown[]"])
-        head = f"{head};\nasync {name_of(operation)}({parameters}): {result_of(operation)}"
         read = "optionsOf(" if argument == "query" else f'writeOptions({{}}, "{FIELDS_OF_OTHER_WRITES}", '
-        call = f"{request}{read}...options))"
+        head, call = overloaded_head, f"{request}{read}...options))"
     elif argument == "query":
-        head, call = f"async {head}", f"{request}{{ ...optionsOf(options), query: queryOf(query, {fields}, options) }})"
+        call = f"{request}{{ ...optionsOf(options), query: queryOf(query, {fields}, options) }})"
     else:
-        head, call = f"async {head}", f"{request}{{ ...writeOptions(body, {fields}, options), body }})"
+        call = f"{request}{{ ...writeOptions(body, {fields}, options), body }})"
     return f"{comment(operation.summary)}{head} {{ return {call}; }}"

@@ -4,8 +4,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { Kassa } from "../../clients/typescript/dist/index.js";
+import { fromMinorUnits, Kassa, toMinorUnits } from "../../clients/typescript/dist/index.js";
 import { verifyWebhook } from "../../clients/typescript/dist/webhooks.js";
+
+const FUNCTIONS = { verify_webhook: verifyWebhook, to_minor_units: toMinorUnits, from_minor_units: fromMinorUnits };
 
 function operationsOf(call) {
   const operation =
@@ -19,7 +21,7 @@ export function typescript() {
   function connect(options) {
     const kassa = new Kassa(options);
     return operationsOf(async (name, { page, events, allow_gap, idempotency_key, ...fields }, args) => {
-      if (name === "verify_webhook") return verifyWebhook(...args);
+      if (FUNCTIONS[name]) return FUNCTIONS[name](...args);
       const method = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
       const result = kassa[method](...args, fields, { allowGap: allow_gap, idempotencyKey: idempotency_key });
       if (name !== "follow") return page ? result.page() : (result.toArray?.() ?? result);
@@ -43,9 +45,12 @@ export function python(className) {
     const reply = JSON.parse(line);
     waiting[reply.id](reply);
   });
+  // The calls of one turn of the event loop go as one line, so that Python also makes them in one turn.
+  const turn = [];
+  const flush = () => child.stdin.write(`[${turn.splice(0).join()}]\n`);
   const connect = (options) =>
     operationsOf(async (name, fields, args) => {
-      child.stdin.write(`${JSON.stringify({ id: waiting.length, options, name, fields, args })}\n`);
+      if (turn.push(JSON.stringify({ id: waiting.length, options, name, fields, args })) === 1) setImmediate(flush);
       const { value, error } = await Promise.race([new Promise((resolve) => waiting.push(resolve)), ended]);
       if (error) throw Object.assign(new Error(error.message), error);
       return value;

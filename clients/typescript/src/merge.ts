@@ -15,6 +15,8 @@ import { ID_OF_ROW } from "./shapes.js";
 
 const PURCHASE = /^\/v1\/customers\/([^/?]+)\/orders\/([^/?]+)$/;
 const LOOKUP = /^\/v1\/items\/([^/?]+)$/;
+/** kassa refuses an id such as `a/../b` in a path, but a list would only leave that id out. */
+const DOT_SEGMENT = /(\/|%2F)\.\.?(\/|%2F|$)/i;
 
 interface Waiter {
   call: Call;
@@ -31,6 +33,7 @@ export class Merger {
 
   /** Returns the call's result, or nothing if the call must go by itself. */
   add(call: Call): Promise<object> | undefined {
+    if (DOT_SEGMENT.test(call.target)) return undefined;
     const [, sku] = (call.method === "GET" && LOOKUP.exec(call.target)) || [];
     if (sku) return this.#wait(call, (waiter) => this.#lookups.push({ ...waiter, sku: decodeURIComponent(sku) }));
 

@@ -14,11 +14,15 @@ export class Operations extends Transport {
   }
 
   /** Open or adjust any number of customers. Each is done or refused by itself. */
-  async putCustomers(
+  putCustomers(
     rows: readonly types.CustomerRow[],
     options?: RequestOptions,
+  ): Promise<BulkResult<types.Customer, types.RefusedCustomer>>;
+  async putCustomers(
+    rows: readonly types.CustomerRow[],
+    ...options: unknown[]
   ): Promise<BulkResult<types.Customer, types.RefusedCustomer>> {
-    return sendRows(this, "/v1/customers", "rows", rows, writeOptions({}, "adjustment", options));
+    return sendRows(this, "/v1/customers", "rows", rows, writeOptions({}, "adjustment", ...options));
   }
 
   /** Show a customer. */
@@ -217,16 +221,20 @@ export class Operations extends Transport {
   }
 
   /** Create or change any number of items. Each is done or refused by itself. */
-  async putItems(
+  putItems(
     rows: readonly types.ItemRow[],
     options?: RequestOptions,
+  ): Promise<BulkResult<types.Item, types.RefusedItem>>;
+  async putItems(
+    rows: readonly types.ItemRow[],
+    ...options: unknown[]
   ): Promise<BulkResult<types.Item, types.RefusedItem>> {
     return sendRows(
       this,
       "/v1/items",
       "rows",
       rows,
-      writeOptions({}, "adjustment for_sale if_version locations name price prices", options),
+      writeOptions({}, "adjustment for_sale if_version locations name price prices", ...options),
     );
   }
 
@@ -284,9 +292,13 @@ export class Operations extends Transport {
   }
 
   /** Make any number of purchases. Each is done or refused by itself. */
-  async placeOrders(
+  placeOrders(
     orders: readonly types.PurchaseRow[],
     options?: RequestOptions,
+  ): Promise<BulkResult<types.Order, types.RefusedPurchase>>;
+  async placeOrders(
+    orders: readonly types.PurchaseRow[],
+    ...options: unknown[]
   ): Promise<BulkResult<types.Order, types.RefusedPurchase>> {
     return sendRows(
       this,
@@ -296,7 +308,7 @@ export class Operations extends Transport {
       writeOptions(
         {},
         "currency discount expected_total hold_seconds metadata reference replaces ship tax_included wallet_amount",
-        options,
+        ...options,
       ),
     );
   }

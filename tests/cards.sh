@@ -1,23 +1,37 @@
 #!/usr/bin/env bash
-# examples/shop takes card payments while webhooks go wrong, and while the shop and pods are killed. In the end kassa and
-# the stand-in for Stripe must agree about every order, refund and dispute. The shop of 0.3.0, from git's history, runs beside
-# it and must pay no settled refund. `[PAYMENTS=200] cards.sh [KASSA [PORT]]`
+# Two workers of kassa-stripe take card payments while webhooks go wrong, and while they and pods are killed. In the end kassa
+# and the stand-in for Stripe must agree about every order, or both workers must list it. In a second run, the example shops
+# of 0.4.0 and 0.3.0 from git's history work beside them, and no refund may be paid twice. `[PAYMENTS=200] cards.sh [KASSA [PORT]]`
 cd "$(dirname "$0")/.." || exit
 # shellcheck source=tests/faults/lib.sh
 . tests/faults/lib.sh
 
-start_behind_nginx
-export KASSA_URL=$shop
-git archive 837e92ad examples/shop | tar -C "$work" -x
-released=$work/examples/shop
-npm --prefix "$released" ci --no-audit --no-fund
-npm --prefix "$released" run --silent build
-(
-  cd examples/shop
-  [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --no-audit --no-fund
-  npm run --silent build
-  node --test-reporter=spec dist/tests/cards/run.js "${PAYMENTS:-200}" "$data" "$port" "$released"
-)
-"$kassa" audit --data "$data"
-stop
-whole
+# build FOLDER
+build() {
+  [ "$1/node_modules/.package-lock.json" -nt "$1/package-lock.json" ] || npm --prefix "$1" ci --no-audit --no-fund
+  npm --prefix "$1" run --silent build
+}
+
+# build_old_shop VERSION COMMIT FOLDER…
+build_old_shop() {
+  mkdir -p "$work/old/$1"
+  git archive "${@:2}" | tar -C "$work/old/$1" -x
+  build "$work/old/$1/examples/shop"
+}
+
+# take_payments NAME [OLD_SHOPS]
+take_payments() {
+  data=$work/$1
+  start_behind_nginx
+  TEST_KASSA_URL=$shop env -C clients/stripe node --test-reporter=spec dist/tests/cards/run.js "${PAYMENTS:-200}" "$data" "$port" "${@:2}"
+  "$kassa" audit --data "$data"
+  stop
+  whole
+}
+
+build clients/typescript
+build clients/stripe
+take_payments refusals
+build_old_shop 0.4.0 72d63d33 examples/shop clients/typescript
+build_old_shop 0.3.0 837e92ad examples/shop
+take_payments old-shops "$work/old"

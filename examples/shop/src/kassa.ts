@@ -1,4 +1,4 @@
-import { Kassa } from "kassa-client";
+import { Kassa } from "kassa-client/exact";
 
 const { KASSA_URL = "http://127.0.0.1:7900", KASSA_TOKEN } = process.env;
 

@@ -1,10 +1,13 @@
 // kassa's amounts are decimal strings. A JavaScript number would lose digits, so big.js does the arithmetic.
 
 import Big from "big.js";
-import { decimalsOf } from "./currencies.js";
+import { fromMinorUnits } from "kassa-client/exact";
+import { checkCurrency } from "kassa-stripe";
 
-export const CURRENCY = process.env.CURRENCY ?? "EUR";
-const DECIMALS = decimalsOf(CURRENCY).inKassa;
+const decimalsOf = (currency: string) => fromMinorUnits(1, currency).split(".")[1]?.length ?? 0;
+
+export const CURRENCY = checkCurrency(process.env.CURRENCY ?? "EUR");
+const DECIMALS = decimalsOf(CURRENCY);
 export const VAT_PERCENT = 20;
 /** Stripe refuses a smaller payment. The limit depends on the currency in which your account is paid out. */
 const CARD_AMOUNT_MIN = process.env.CARD_AMOUNT_MIN ?? { EUR: "0.50", GBP: "0.30", JPY: "50", USD: "0.50" }[CURRENCY] ?? "";
@@ -32,6 +35,6 @@ export function walletPartOf(total: string, balance: string): string {
 
 /** Shows at least the minor unit, and never rounds. */
 export function formatMoney(amount: string, currency = CURRENCY): string {
-  const digits = { minimumFractionDigits: decimalsOf(currency).inKassa, maximumFractionDigits: 18 };
+  const digits = { minimumFractionDigits: decimalsOf(currency), maximumFractionDigits: 18 };
   return new Intl.NumberFormat("en", { style: "currency", currency, ...digits }).format(amount as `${number}`);
 }

@@ -2,10 +2,11 @@
 
 import { randomUUID } from "node:crypto";
 import { html } from "hono/html";
-import type { Order, Refused } from "kassa-client";
+import type { Order, Refused } from "kassa-client/exact";
+import { CARD_FAILED } from "kassa-stripe";
 import { encodeBasket } from "./cookies.js";
 import { formatMoney, totalOf, VAT_PERCENT, walletPartOf } from "./money.js";
-import { CARD_FAILED, type Offer, type Page } from "./shop.js";
+import type { Offer, Page } from "./shop.js";
 
 const STATES: Record<string, string> = { held: "Waiting for payment", paid: "Paid", released: "Cancelled", expired: "Expired" };
 

@@ -7,15 +7,14 @@ import { Hono, type Context } from "hono";
 import { bodyLimit } from "hono/body-limit";
 import { csrf } from "hono/csrf";
 import { HTTPException } from "hono/http-exception";
-import { OutcomeUnknown, Refused, Unavailable } from "kassa-client";
-import Stripe from "stripe";
+import { OutcomeUnknown, Refused, Unavailable } from "kassa-client/exact";
+import { isRefusedByStripe, Stripe } from "kassa-stripe";
 import { decodeBasket, identifyCustomer, readBasket, readChangedOrder, saveBasket, saveChangedOrder, UUID } from "./cookies.js";
 import { kassa } from "./kassa.js";
 import { sumOf } from "./money.js";
 import * as pages from "./pages.js";
-import { authorize, settle } from "./payments.js";
+import { authorize, cards } from "./payments.js";
 import * as shop from "./shop.js";
-import { isRefusedByStripe } from "./stripe.js";
 
 const STYLE = readFileSync("style.css", "utf8");
 const FORM_BYTES_MAX = 16 * 1024;
@@ -100,7 +99,7 @@ app.post(`/orders/:order{${UUID}}/attempts/:attempt{${UUID}}`, async (c) => {
 // The return page spares the customer the wait for the webhook. `settle` asks Stripe, and never takes the browser's word for a payment.
 app.get(`/orders/:order{${UUID}}/return/:payment{pi_\\w+}`, async (c) => {
   const order = await ownOrder(c);
-  await settle(c.req.param("payment"));
+  await cards.settle(c.req.param("payment"));
   return c.redirect(`/orders/${order.id}`, 303);
 });
 
@@ -125,11 +124,14 @@ app.post(`/orders/:order{${UUID}}/refunds/:refund{${UUID}}`, async (c) => {
   const unshipped = (await field(c, "kind", /^(cancel|return)$/)) === "cancel";
   const line = Number(await field(c, "line", /^\d{1,4}$/));
   // The webhook of a dispute or a dashboard refund may be late.
-  if (order.reference) await settle(order.reference);
+  if (order.reference) await cards.settle(order.reference);
   const isRefunded = await shop.refund(order.ref, c.req.param("refund"), line, unshipped);
   if (!isRefunded) throw new HTTPException(409, { message: "Money of this order has already gone back to your card. Please ask our staff." });
   return c.redirect(`/orders/${order.id}`, 303);
 });
+
+// A real shop shows this list only to its staff.
+app.get("/matters", (c) => c.json(cards.matters()));
 
 app.onError(async (error, c) => {
   if (error instanceof HTTPException) return c.html(pages.problem(error.message || "The request was refused."), error.status);

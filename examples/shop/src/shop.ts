@@ -1,13 +1,11 @@
 // The catalogue, wallets and orders in kassa. An order is held first, and then captured, replaced, released or left to expire.
 
-import { isRefused, type Item, type Order } from "kassa-client";
+import { isRefused, type Item, type Order } from "kassa-client/exact";
 import { kassa } from "./kassa.js";
 import { aboutEuros, CURRENCY, taxIn, totalOf } from "./money.js";
 
 /** Marks this shop's orders, since other programs may sell through the same cluster. */
 export const CHANNEL = "example-shop";
-/** The id of the refund that undoes a sale whose card could not be captured. */
-export const CARD_FAILED = "card-failed";
 
 /** Short, so that you can watch a hold expire. A real shop gives its customers more time. */
 const HOLD_SECONDS = Number(process.env.HOLD_SECONDS ?? 60);
@@ -92,7 +90,7 @@ export async function release({ ref }: Order): Promise<void> {
 }
 
 /**
- * Cancels an unshipped unit of a line, or takes a shipped unit back. The reconciler then pays the card's part of the refund.
+ * Cancels an unshipped unit of a line, or takes a shipped unit back. kassa-stripe then pays the card's part of the refund.
  * Returns false, and does nothing, while a settled refund stands: that money may have been for the same unit.
  */
 export async function refund(ref: string, id: string, line: number, unshipped: boolean): Promise<boolean> {

@@ -11,17 +11,17 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { after } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Order } from "kassa-client";
+import type { Order } from "kassa-client/exact";
+import { launchStandIn } from "kassa-stripe/testing";
 import { kassa } from "../src/kassa.js";
-import { launchStandIn } from "../stand-in/launch.js";
 
 export const PATIENCE_MS = 120_000;
-const FORWARDED_HEADERS = ["authorization", "content-type", "idempotency-key", "stripe-signature"];
+const FORWARDED_HEADERS = ["authorization", "content-type", "idempotency-key"];
 
 export const scratch = mkdtempSync(`${tmpdir()}/shop-`);
 export const standIn = await launchStandIn(scratch);
-Object.assign(process.env, standIn.env);
-export const { stripe } = await import("../src/stripe.js");
+Object.assign(process.env, standIn.env, { HOLD_SECONDS: "3600", STATE_DIR: scratch });
+export const { stripe } = (await import("../src/payments.js")).cards;
 
 const cleanups: (() => unknown)[] = [() => rmSync(scratch, { recursive: true }), standIn.stop];
 after(async () => {
@@ -39,20 +39,18 @@ export async function eventually<T>(check: () => Promise<T>, pauseMs = 100): Pro
   }
 }
 
-export async function startShop(variables: Record<string, string>, cwd = ".") {
-  const env = { ...process.env, PORT: "0", HOLD_SECONDS: "3600", RECONCILE_SECONDS: "0.5", STRIPE_POLL_SECONDS: "1", STATE_DIR: `${scratch}/${randomUUID()}`, ...variables };
-  const child = spawn(process.execPath, ["dist/src/main.js"], { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
+export async function startShop(variables: Record<string, string>) {
+  const env = { ...process.env, PORT: "0", RECONCILE_SECONDS: "0.5", STRIPE_POLL_SECONDS: "1", STATE_DIR: `${scratch}/${randomUUID()}`, ...variables };
+  const child = spawn(process.execPath, ["dist/src/main.js"], { env, stdio: ["ignore", "pipe", "pipe"] });
   const ended = once(child, "close");
   let log = "";
   child.stderr.setEncoding("utf8").on("data", (chunk) => (log += chunk));
-  /** Returns what the shop has logged. */
   async function kill() {
     child.kill("SIGKILL");
     await ended;
-    return log;
   }
   cleanups.push(kill);
-  for await (const line of createInterface(child.stdout)) return { url: line.match(/http\S+/)![0], kill, logSoFar: () => log };
+  for await (const line of createInterface(child.stdout)) return { url: line.match(/http\S+/)![0] };
   await ended;
   throw new Error(`The shop did not start: ${log}`);
 }

@@ -1,0 +1,40 @@
+// Stripe says how much money went back, but not for which goods. So a withdrawal may leave a parcel and a tax to staff.
+
+import { coinOf } from "../currencies.js";
+import { quote } from "../text.js";
+import { type Books, sum } from "./books.js";
+import { isAutomatic } from "./corrections.js";
+import { type Matter, matterIn } from "./matters.js";
+import { withdrawalsOf } from "./withdrawals.js";
+
+export function* goodsMatters(books: Books): Generator<Matter> {
+  const { fulfilment, refunds: records, refunded, total } = books.order;
+  const withdrawn = sum(withdrawalsOf(books).map(({ amount }) => amount));
+  if (withdrawn > 0 && (fulfilment === "open" || fulfilment === "partial")) {
+    yield matterIn(books, withdrawn, {
+      kind: "parcel_open",
+      problem: `A dispute or a refund in the dashboard has taken ${books.format(withdrawn)} back, and the order is still among the parcels to pack.`,
+      nextStep: 'Cancel the units that this money was for, with "amount": "0". Ship the others.',
+    });
+  }
+  // Once everything is refunded, so is exactly the order's tax.
+  if (refunded === total || !hasSeveralRates(books)) return;
+  for (const { id, reference, amount, tax } of records.filter((record) => !record.voided && isAutomatic(record))) {
+    yield matterIn(books, books.toStripe(amount), {
+      kind: "tax_unknown",
+      about: id,
+      problem: `The order has several rates of tax. The settled refund ${quote(id)} is recorded with their average, a tax of ${tax}.`,
+      nextStep: `Void that refund, and record it again as settled, with the reference ${reference} and its lines or its tax. If the average is right, dismiss this matter.`,
+    });
+  }
+}
+
+function hasSeveralRates(books: Books): boolean {
+  const coin = coinOf(books.order.currency);
+  const lines = books.order.lines.map(({ tax, total }) => ({ tax: books.toStripe(tax), total: books.toStripe(total) }));
+  const priced = lines.filter(({ total }) => total > 0);
+  // Each line's tax was rounded, which leaves a range of rates. One rate must lie in all ranges.
+  const lowest = priced.map(({ tax, total }) => (tax - coin) / total);
+  const highest = priced.map(({ tax, total }) => (tax + coin) / total);
+  return Math.max(...lowest) > Math.min(...highest);
+}

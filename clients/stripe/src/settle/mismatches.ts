@@ -1,0 +1,78 @@
+// Finds where the order's refunds and Stripe's still differ after all corrections, as after a restore of kassa.
+
+import { hasFailed, kassaIdOf } from "../stripe.js";
+import { quote } from "../text.js";
+import { type Books, sum } from "./books.js";
+import { isLeftToStaff } from "./corrections.js";
+import { type Matter, matterIn } from "./matters.js";
+import { withdrawalsOf } from "./withdrawals.js";
+
+/** `label` is the id of the record that the `refunds` were sent for. */
+type Mismatch = { label: string; refunds: string[]; paid: number; recorded: number };
+
+/** The refunds that were sent for a record which the order lacks, has voided, or has with another amount. */
+export function mismatchesOf(books: Books): Mismatch[] {
+  const labels = new Set(books.refunds.flatMap((refund) => kassaIdOf(refund) || []));
+  return [...labels].flatMap((label) => {
+    const sent = books.sentFor(label).filter((refund) => !hasFailed(refund));
+    const record = books.order.refunds.find(({ id }) => id === label);
+    const paid = sum(sent.map(({ amount }) => amount));
+    const recorded = books.toStripe(record?.external_amount ?? "0") + sum(sent.map(({ id }) => books.settledFor(id)));
+    return paid > 0 && paid !== recorded ? [{ label, refunds: sent.map(({ id }) => id).sort(), paid, recorded }] : [];
+  });
+}
+
+export function* mismatchMatters(books: Books): Generator<Matter> {
+  const [charged, due] = [books.payment.amount_received, books.toStripe(books.order.external_amount)];
+  if (charged !== due) {
+    yield matterIn(books, Math.abs(charged - due), {
+      kind: "charge_mismatch",
+      problem: `The card was charged ${books.format(charged)}, but its part of the order is ${books.format(due)}.`,
+      nextStep: "Collect, pay back or write off the difference, and dismiss this matter.",
+    });
+  }
+  for (const { label, refunds, paid, recorded } of mismatchesOf(books)) {
+    yield matterIn(books, Math.abs(paid - recorded), {
+      kind: "refund_mismatch",
+      about: label,
+      problem: `Stripe has paid ${books.format(paid)} as ${refunds.join(" and ")} for refund ${quote(label)}, but the order records ${books.format(recorded)}.`,
+      nextStep:
+        "Void any refund that misstates or repeats this money. Then record what the card got as a settled refund, " +
+        "with Stripe's id (re_…) as its reference. Until the order has all that the card got, no further refund of it is paid.",
+    });
+  }
+  const known = new Set([...books.refunds, ...books.disputes].map(({ id }) => id));
+  for (const { id, reference, settled_amount } of books.order.refunds) {
+    if (settled_amount === "0" || known.has(reference ?? "")) continue;
+    yield matterIn(books, books.toStripe(settled_amount), {
+      kind: "refund_mismatch",
+      about: id,
+      problem: `The settled refund ${quote(id)} names no refund or dispute of this payment, so its money may be recorded twice.`,
+      nextStep: "If the money left through Stripe, void this refund. If it left in another way, dismiss this matter.",
+    });
+  }
+  yield* unrecordedWithdrawals(books);
+}
+
+function* unrecordedWithdrawals(books: Books): Generator<Matter> {
+  for (const { id, amount, estimate } of withdrawalsOf(books)) {
+    const missing = amount - books.settledFor(id);
+    if (estimate !== undefined) {
+      yield matterIn(books, estimate, {
+        kind: "dispute_partly_won",
+        about: id,
+        problem: `A part of dispute ${id} has come back, in another currency. About ${books.format(estimate)} stay withdrawn, and the order records ${books.format(amount - missing)}.`,
+        nextStep: `Look up the exact amount at Stripe. Void the dispute's settled refund, and record that amount as settled, with the reference ${id}.`,
+      });
+    } else if (missing > 0) {
+      yield matterIn(books, missing, {
+        kind: "withdrawal_unrecorded",
+        about: id,
+        problem: `${id} has taken ${books.format(missing)} more than the order records.`,
+        nextStep: isLeftToStaff(books, id)
+          ? `Staff have voided its record. Record the amount as a settled refund, with the reference ${id}.`
+          : "The order has no room for it. Void any refund that has not reached the card. Otherwise book the amount elsewhere, and dismiss this matter.",
+      });
+    }
+  }
+}

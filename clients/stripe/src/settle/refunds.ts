@@ -1,0 +1,87 @@
+// A refund is recorded in kassa first, by the shop or in the office, because kassa decides its amount. The card follows.
+//
+// A record is paid promptly or never. If Stripe refuses it, or the customer may have got the money in another way, the record
+// is *blocked*: the PaymentIntent's metadata says so, for every worker and for good. Only a blocked record is listed as
+// unpaid, so nothing that staff then do can meet a late payment.
+
+import { createHash } from "node:crypto";
+import type { Refund } from "kassa-client/exact";
+import { isRefusedByStripe } from "../stripe.js";
+import { quote } from "../text.js";
+import type { Books, Systems } from "./books.js";
+import { mismatchesOf } from "./mismatches.js";
+import { withdrawalsOf } from "./withdrawals.js";
+
+/** Stripe may forget an idempotency key after a day, and with it an earlier refusal. */
+const WAIT_MAX_MS = 24 * 3600 * 1000;
+/** A process that was suspended must not pay by what it read before. */
+const BOOKS_AGE_MAX_MS = 60_000;
+/** Stripe allows 40 characters in a key of metadata, and 500 in a value. */
+const [MARK_KEY_LENGTH, MARK_VALUE_LENGTH] = [40, 400];
+
+/** A record's id may have characters that a header or a key of metadata cannot carry. */
+const hashOf = (id: string) => createHash("sha256").update(id).digest("hex");
+const markOf = ({ id }: Refund) => `kassa_blocked_${hashOf(id)}`.slice(0, MARK_KEY_LENGTH);
+
+/** Why the record is blocked, if it is and Stripe has no refund for it. */
+export const blockOf = (books: Books, record: Refund): string | undefined =>
+  books.sentFor(record.id).length === 0 ? books.payment.metadata[markOf(record)] : undefined;
+
+/**
+ * Pays or blocks each record that Stripe does not have yet, and returns whether the books must be read again.
+ * kassa itself has paid each record's `wallet_amount`.
+ */
+export async function payRefunds(systems: Systems, books: Books, readAtMs: number): Promise<boolean> {
+  for (const record of books.order.refunds) {
+    // An idempotency key stops a repeat that comes at the same moment. Stripe may forget a key, so the label stops later repeats.
+    if (record.external_amount === "0" || books.sentFor(record.id).length > 0 || blockOf(books, record)) continue;
+    if (Math.abs(Date.now() - readAtMs) > BOOKS_AGE_MAX_MS) return true;
+    const obstacle = doubtAbout(books, record) ?? (await refundCard(systems, books, record));
+    if (obstacle === undefined) continue;
+    const metadata = { [markOf(record)]: [...obstacle].slice(0, MARK_VALUE_LENGTH).join("") };
+    await systems.stripe.paymentIntents.update(books.payment.id, { metadata });
+    // Another worker may have paid the record just before.
+    return true;
+  }
+  return false;
+}
+
+/** Why the customer may already have this money. */
+function doubtAbout(books: Books, record: Refund): string | undefined {
+  const records = books.order.refunds;
+  const position = records.indexOf(record);
+  // Whoever made the record saw the withdrawals that the order had by then, and no others.
+  const unseen = withdrawalsOf(books).find(
+    ({ id, amount }) => books.settledFor(id, records.slice(0, position)) < amount,
+  );
+  if (unseen) return `${unseen.id} took money back at Stripe while this refund waited, and may be the same money.`;
+  if (mismatchesOf(books).some(({ paid, recorded }) => paid > recorded)) {
+    return "The card has got a refund that the order lacks, which may be the same money.";
+  }
+  const isCreditInstead = ({ lines, amount, wallet_amount }: Refund) =>
+    lines.length === 0 && wallet_amount === amount && [record.amount, record.external_amount].includes(amount);
+  if (records.slice(position + 1).some(isCreditInstead)) {
+    return "The wallet got the same amount while this refund waited.";
+  }
+  if (Date.now() - Date.parse(record.time) > WAIT_MAX_MS) {
+    return "The refund has waited for more than a day, and may have been paid in another way.";
+  }
+  return undefined;
+}
+
+/** Returns Stripe's refusal, if any. The example shop of kassa 0.4.0 sends exactly the same request, under the same key. */
+async function refundCard({ stripe, log }: Systems, books: Books, record: Refund): Promise<string | undefined> {
+  const [payment, amount] = [books.payment.id, books.toStripe(record.external_amount)];
+  try {
+    const refund = await stripe.refunds.create(
+      { payment_intent: payment, amount, metadata: { kassa_refund: record.id } },
+      { idempotencyKey: `${payment}-${hashOf(record.id)}` },
+    );
+    books.refunds.push(refund);
+    log(`Stripe pays ${books.format(amount)} of payment ${payment} back, as ${refund.id}`);
+    return undefined;
+  } catch (error) {
+    if (!isRefusedByStripe(error)) throw error;
+    return `Stripe has refused it: ${quote(error.message)}.`;
+  }
+}

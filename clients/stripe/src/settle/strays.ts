@@ -1,0 +1,84 @@
+// Payments and orders that do not name each other, as after a restore of kassa or a slip in the shop's code.
+
+import { isRefused, type Kassa, type Order } from "kassa-client/exact";
+import type Stripe from "stripe";
+import { fromStripeAmount, isSupported } from "../currencies.js";
+import { findPayment, hasFailed } from "../stripe.js";
+import { quote } from "../text.js";
+import { isOurs, listRefunds, type Systems, sum } from "./books.js";
+import { type Matter, matterAt, matterOfOrder } from "./matters.js";
+import type { Settlement } from "./payments.js";
+
+/** `ref` may be any text that somebody has put into a payment's metadata. */
+export async function findOrder(kassa: Kassa, ref: string): Promise<Order | undefined> {
+  try {
+    return /^[\w-]{1,128}$/.test(ref) ? await kassa.getOrderByRef(ref) : undefined;
+  } catch (error) {
+    if (isRefused(error, "order_not_found", "bad_id")) return undefined;
+    throw error;
+  }
+}
+
+/** A payment that has not paid the order in its metadata. `order` is undefined if kassa lacks that order. */
+export async function strayPayment(
+  stripe: Stripe,
+  payment: Stripe.PaymentIntent,
+  order: Order | undefined,
+): Promise<Settlement> {
+  if (payment.status === "canceled") return { outcome: "canceled", matters: [] };
+  const isCharged = payment.status === "succeeded";
+  if (!isCharged && payment.status !== "requires_capture") return { outcome: "open", matters: [] };
+  const refunds = isCharged ? await listRefunds(stripe, payment.id) : [];
+  const refunded = sum(refunds.filter((refund) => !hasFailed(refund)).map(({ amount }) => amount));
+  const kept = (isCharged ? payment.amount_received : payment.amount) - refunded;
+  if (kept <= 0) return { outcome: "canceled", matters: [] };
+
+  const currency = payment.currency.toUpperCase();
+  const place = {
+    order: { ref: payment.metadata.kassa_order!, customer: order?.customer ?? null, id: order?.id ?? null },
+    payment: payment.id,
+    amount: isSupported(currency) ? fromStripeAmount(kept, currency) : null,
+    currency,
+  };
+  const matter = matterAt(place, {
+    kind: "charge_mismatch",
+    problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${whyStray(payment, order)}.`,
+    nextStep:
+      order?.state === "held" && order.currency === currency
+        ? `If the amount is right, capture the order with the reference ${payment.id}. Otherwise refund the payment at Stripe.`
+        : `${isCharged ? "Refund" : "Cancel"} the payment at Stripe. If the customer gets the goods, ${isCharged ? "" : "capture the payment instead, and "}dismiss this matter. No refund in kassa will reach this card.`,
+    circumstances: [isCharged, order?.state],
+  });
+  return { outcome: "needs_staff", matters: [matter] };
+}
+
+function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {
+  if (!order) return "kassa does not have its order";
+  if (order.state !== "paid") return `the order is ${order.state}`;
+  if (order.reference === null) return "the order was captured without a reference, perhaps for this payment";
+  if (order.reference === payment.id) return "the order has another currency";
+  return `the order was paid by ${quote(order.reference)}`;
+}
+
+/** Finds the payment to settle after a change of an order. If a card should have paid the order and none has, that is a matter. */
+export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ payment?: string; matters: Matter[] }> {
+  const order = await findOrder(systems.kassa, ref);
+  if (!order || !isOurs(systems, order) || order.state !== "paid" || order.external_amount === "0") {
+    return { matters: [] };
+  }
+  const { reference, external_amount, refunded } = order;
+  const payment = reference ? await findPayment(systems.stripe, reference) : undefined;
+  if (payment?.metadata.kassa_order === ref) return { payment: payment.id, matters: [] };
+  const why = payment
+    ? `Payment ${payment.id} does not have this order's ref as metadata.kassa_order.`
+    : `Stripe has no payment with the order's reference, ${reference === null ? "null" : quote(reference)}.`;
+  const matter = matterOfOrder(order, payment?.id ?? null, external_amount, {
+    kind: "payment_unknown",
+    problem: `The order is paid in kassa, but none of its refunds will reach a card. ${why}`,
+    nextStep:
+      "Check that the money has arrived, pay the order's refunds by hand, and dismiss this matter. " +
+      "If such orders are not paid through Stripe, narrow KASSA_STRIPE_ORDERS.",
+    circumstances: refunded,
+  });
+  return { matters: [matter] };
+}

@@ -1,0 +1,56 @@
+// A withdrawal is money that has left at Stripe without kassa: a dispute, or a refund made in the dashboard.
+
+import type Stripe from "stripe";
+import { hasFailed, kassaIdOf } from "../stripe.js";
+import { type Books, sum } from "./books.js";
+
+/** The share of a converted amount that may be due to a change of the exchange rate while a dispute is open. */
+const RATE_DRIFT_MAX = 0.1;
+
+export interface Withdrawal {
+  id: string;
+  /** What the withdrawal costs the shop at present, without fees. */
+  amount: number;
+  /** How much a dispute has taken and given back. */
+  returned: number;
+  reason: string;
+  /** Set if only staff can tell the amount. Until they do, `amount` is the whole dispute. */
+  estimate?: number;
+}
+
+export function withdrawalsOf(books: Books): Withdrawal[] {
+  // After a restore, staff may have recorded one of our own refunds as settled. Its failure counts like that of a dashboard refund.
+  const isWithdrawal = (refund: Stripe.Refund) =>
+    !kassaIdOf(refund) || (hasFailed(refund) && books.settledFor(refund.id) > 0);
+  return [...books.refunds.filter(isWithdrawal).map(ofRefund), ...disputesOf(books)];
+}
+
+export const disputesOf = (books: Books): Withdrawal[] => books.disputes.map((dispute) => ofDispute(books, dispute));
+
+/** A pending refund counts too, or staff could refund the same money again. */
+function ofRefund(refund: Stripe.Refund): Withdrawal {
+  return { id: refund.id, amount: hasFailed(refund) ? 0 : refund.amount, returned: 0, reason: "refunded at Stripe" };
+}
+
+/** The status alone does not say where the money is, so the balance transactions decide. An inquiry has none. */
+function ofDispute(books: Books, dispute: Stripe.Dispute): Withdrawal {
+  const { id, currency, status, balance_transactions: transactions } = dispute;
+  const taken = transactions.filter(({ amount }) => amount < 0).map(({ amount }) => -amount);
+  const withheld = -sum(transactions.map(({ amount }) => amount));
+  const costing = (exact: number): Withdrawal => {
+    const amount = books.toStripe(books.toKassa(Math.max(exact, 0)));
+    const returned = taken.length < transactions.length ? Math.max(dispute.amount - amount, 0) : 0;
+    return { id, amount, returned, reason: `disputed: ${dispute.reason}` };
+  };
+  if (!taken[0] || transactions.every((it) => it.currency === currency)) return costing(withheld);
+
+  // The account has another currency, and each transaction has the exchange rate of its day.
+  const share = withheld / taken[0];
+  const isLastTaken = taken.length > transactions.length - taken.length;
+  if (isLastTaken && share >= 1 - RATE_DRIFT_MAX) return costing(dispute.amount);
+  // Stripe leaves a partly won dispute `lost`. A won dispute that goes to appeal changes its status, and moves no money.
+  if (!isLastTaken && (status === "won" || (status !== "lost" && share <= RATE_DRIFT_MAX))) return costing(0);
+  const recorded = books.settledFor(id);
+  if (recorded > 0 && recorded < dispute.amount) return costing(recorded);
+  return { ...costing(dispute.amount), estimate: Math.max(Math.round(share * dispute.amount), 0) };
+}

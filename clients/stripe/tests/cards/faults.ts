@@ -1,0 +1,180 @@
+// Two workers to which everything happens. Proxies between them and the stand-in disturb webhooks and requests, and choose when to kill.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+import { forgetKeys } from "../bank.js";
+import {
+  eventually,
+  type Intercepted,
+  standIn,
+  startProgram,
+  startProxy,
+  startWorker,
+  stripe,
+  variablesWith,
+} from "../setup.js";
+
+/** How often each fault has happened. */
+export const counts: Record<string, number> = {};
+function count(what: string): number {
+  counts[what] = (counts[what] ?? 0) + 1;
+  return counts[what];
+}
+
+/** By the order's ref: how the capture of its card fails for good. */
+export const failingCaptures = new Map<string, "expired" | "declined">();
+
+/** Each webhook is delivered once for each delay of its fate, in ms. Later webhooks overtake a late one. */
+const FATES = Object.entries({ prompt: [0], lost: [], doubled: [0, 0], late: [5000], "doubled and late": [700, 3000] });
+const DISPUTE_LISTS_PER_KILL = 500;
+const deliveries: Promise<unknown>[] = [];
+const turns = new Map<string, number>();
+let isCalm = false;
+let restarting: Promise<void> | undefined;
+
+function nextTurn(kind: string): number {
+  turns.set(kind, (turns.get(kind) ?? 0) + 1);
+  return turns.get(kind)!;
+}
+
+/** A program that settles payments, and reaches the stand-in through a proxy of its own. */
+class Victim<Running extends { url: string; kill(): Promise<unknown> }> {
+  running!: Running;
+  isDead = false;
+  readonly #requests = new Set<Promise<unknown>>();
+  #variables = variablesWith({ RECONCILE_SECONDS: "1", STRIPE_POLL_SECONDS: "3" });
+
+  constructor(
+    readonly name: string,
+    private readonly launch: (variables: Record<string, string>) => Promise<Running>,
+  ) {}
+
+  async join(): Promise<this> {
+    this.#variables.STRIPE_URL = await startProxy((request) => {
+      const answer = disturbRequest(this, request);
+      this.#requests.add(answer);
+      return answer.finally(() => this.#requests.delete(answer));
+    });
+    await this.start();
+    victims.push(this);
+    return this;
+  }
+
+  async start(): Promise<void> {
+    this.isDead = false;
+    this.running = await this.launch(this.#variables);
+  }
+
+  async kill(): Promise<void> {
+    this.isDead = true;
+    await this.running.kill();
+    await Promise.allSettled(this.#requests);
+  }
+}
+
+type AnyVictim = Victim<{ url: string; kill(): Promise<unknown> }>;
+const victims: AnyVictim[] = [];
+const pick = <T>(all: T[], kind: string) => all[nextTurn(kind) % all.length]!;
+
+async function disturbWebhook({ forward }: Intercepted): Promise<Response> {
+  const [fate, delays] = pick(FATES, "fate");
+  count(`webhooks ${fate}`);
+  for (const delay of delays) {
+    const deliver = () => forward(pick(victims, "receiver").running.url).then((answer) => answer.text());
+    deliveries.push(
+      pause(delay)
+        .then(deliver)
+        .catch(() => count("webhooks to a dead program")),
+    );
+  }
+  return new Response();
+}
+
+async function disturbRequest(victim: AnyVictim, { method, path, forward }: Intercepted): Promise<Response> {
+  if (victim.isDead) throw new Error("the program is dead");
+  if (path.startsWith("/v1/disputes?payment") && nextTurn("disputes") % DISPUTE_LISTS_PER_KILL === 0)
+    kill(victim, "while it looks for disputes");
+  if (method === "GET") return forward(standIn.env.STRIPE_URL);
+  const kind = path.match(/\/(capture|cancel|refunds)$/)?.[1] ?? "block";
+  const turn = nextTurn(kind);
+
+  if (kind === "capture") {
+    const { id, status, metadata } = await stripe.paymentIntents.retrieve(path.split("/")[3]!);
+    const failure = status === "requires_capture" && failingCaptures.get(metadata.kassa_order!);
+    if (failure) count(`captures ${failure}`);
+    if (failure === "declined")
+      return Response.json({ error: { type: "card_error", code: "card_declined" } }, { status: 402 });
+    if (failure === "expired") await stripe.paymentIntents.cancel(id);
+  }
+  if (turn % 70 === 7) kill(victim, `before ${kind}`);
+  const answer = await forward(standIn.env.STRIPE_URL);
+  if (kind === "refunds") count(`refunds ${answer.ok ? "sent by" : "refused to"} ${victim.name}`);
+  if (turn % 60 === 3) kill(victim, `after ${kind}`);
+  if (isCalm || turn % 9 !== 1) return answer;
+  count("answers of Stripe lost");
+  throw new Error("the answer is lost");
+}
+
+/** Every second kill begins an outage. Otherwise the other programs go on, and meet the victim's unfinished work. */
+function kill(victim: AnyVictim, when: string): void {
+  if (isCalm || restarting) return;
+  count(`kills ${when}`);
+  const restart = nextTurn("kill") % 2 ? victim.kill().then(() => victim.start()) : outage();
+  restarting = restart.then(() => {
+    restarting = undefined;
+  });
+  throw new Error("the program is dead");
+}
+
+/** All programs are down for so long that Stripe forgets all idempotency keys. */
+export async function outage(meanwhile?: () => Promise<unknown>): Promise<void> {
+  count("outages");
+  await Promise.all(victims.map((victim) => victim.kill()));
+  await meanwhile?.();
+  await forgetKeys();
+  await Promise.all(victims.map((victim) => victim.start()));
+}
+
+export const workers = await Promise.all(["worker 1", "worker 2"].map((name) => new Victim(name, startWorker).join()));
+await standIn.sendWebhooksTo(await startProxy(disturbWebhook));
+
+/** `directory` has a compiled example shop. */
+export const launchShop = (directory: string) => (variables: Record<string, string>) =>
+  startProgram(process.execPath, ["dist/src/main.js"], variables, directory);
+
+export const addOldShop = (directory: string) => new Victim("the shop of 0.4.0", launchShop(directory)).join();
+
+/** What a return page does. */
+export function askToSettle(payment: string): Promise<void> {
+  return eventually(async () => {
+    const answer = await pick(workers, "worker").running.ask("POST", `/payments/${payment}/settle`);
+    assert.equal(answer.status, 200, await answer.text());
+  }, 300);
+}
+
+/** Kills the next pod, and waits until `kassa up` has brought that pod back. */
+export async function killPod(data: string, firstPort: number): Promise<void> {
+  const pod = count("kills of pods") % 3;
+  const readPid = () => Number(readFileSync(`${data}/pod-${pod}/pid`, "utf8"));
+  const pid = readPid();
+  if (!(pid > 0)) throw new Error(`pod ${pod} has no process id`);
+  process.kill(pid, "SIGKILL");
+  await eventually(async () => {
+    if (readPid() === pid || !(await fetch(`http://127.0.0.1:${firstPort + pod}/readyz`)).ok)
+      throw new Error(`pod ${pod} is not back`);
+  });
+}
+
+/** How many orders and payments each worker knows of and has yet to settle. */
+export async function backlog(): Promise<string> {
+  const metrics = await Promise.all(workers.map(({ running }) => running.metrics()));
+  return metrics.map((text) => text.match(/^kassa_stripe_unsettled (\d+)/m)![1]).join();
+}
+
+/** Ends the kills, and waits for the webhooks that are on their way. */
+export async function calmDown(): Promise<void> {
+  isCalm = true;
+  await restarting;
+  await Promise.all(deliveries);
+}

@@ -1,0 +1,213 @@
+// Many card payments among faults. In the end kassa and Stripe must agree about every order, or both workers must list it.
+// tests/cards.sh in the project's root starts a cluster, and runs this file with: PAYMENTS DATA_DIRECTORY FIRST_POD_PORT [OLD_SHOPS].
+// OLD_SHOPS has the example shops of two releases. They would pay a refused refund later, so with them no refund is refused.
+
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { test } from "node:test";
+import type { Order } from "kassa-client/exact";
+import type Stripe from "stripe";
+import { addItem, balanceOf, cardRefunds, refund, topUp } from "../sales.js";
+import { eventually, kassa, stripe } from "../setup.js";
+import { AFTER_SALE, BEHAVIOURS, Customer } from "./customers.js";
+import { addOldShop, askToSettle, backlog, calmDown, counts, killPod, outage, workers } from "./faults.js";
+import { INCIDENTS, REFUSALS, REFUSED, refundsFail } from "./incidents.js";
+import { startReleasedShop } from "./released.js";
+
+const [PAYMENTS, DATA, POD_PORT, OLD_SHOPS] = [
+  Number(process.argv[2]),
+  process.argv[3]!,
+  Number(process.argv[4]),
+  process.argv[5],
+];
+assert.ok(
+  PAYMENTS >= 20 && POD_PORT > 0,
+  "usage: run.js PAYMENTS DATA_DIRECTORY FIRST_POD_PORT [OLD_SHOPS], with at least 20 payments",
+);
+const AT_ONCE = 8;
+const VISITS_PER_POD_KILL = 40;
+const STOCK = 4 * PAYMENTS;
+const ITEMS = ["4.10", "8.20", "19.99"].map((price) => ({ sku: `Mug ${randomUUID()}`, price }));
+const ALL_INCIDENTS = OLD_SHOPS ? INCIDENTS : [...INCIDENTS, ...REFUSALS];
+
+// The numbers of items, gifts, behaviours, events after a sale and incidents share no factor, so they mix.
+const visits = Array.from({ length: PAYMENTS }, (_, n) => ({
+  ...BEHAVIOURS[n % BEHAVIOURS.length]!,
+  customer: new Customer(ITEMS[n % ITEMS.length]!.sku, n % 2 ? "0" : "5"),
+  afterSale: AFTER_SALE[n % AFTER_SALE.length]!,
+  incident: ALL_INCIDENTS[n % ALL_INCIDENTS.length]!,
+}));
+const sales = visits.filter(({ charges }) => charges);
+const ordersOf = ({ id }: Customer) => kassa.listOrders(id).toArray();
+const paidOrderOf = async (customer: Customer) => (await ordersOf(customer)).find(({ state }) => state === "paid")!;
+
+/** Not the package's own conversion, so that a mistake there shows. */
+const cents = (amount: string) => Math.round(Number(amount) * 100);
+const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0);
+const cardPartOf = (record: Order["refunds"][number]) => cents(record.external_amount) + cents(record.settled_amount);
+const nameOf = ({ id, metadata }: Stripe.Refund | Stripe.Dispute) => metadata?.kassa_refund ?? id;
+
+async function whileKillingPods<T>(all: T[], act: (visit: T) => Promise<unknown>) {
+  const queue = all.entries();
+  let killing = Promise.resolve();
+  async function actOnRest() {
+    for (const [n, visit] of queue) {
+      if (n % VISITS_PER_POD_KILL === AT_ONCE) {
+        killing = killing.then(() => killPod(DATA, POD_PORT));
+        await killing;
+      }
+      await act(visit);
+    }
+  }
+  await Promise.all(Array.from({ length: AT_ONCE }, actOnRest));
+}
+
+async function readStripe() {
+  const all = { limit: 10_000 };
+  return {
+    payments: await stripe.paymentIntents.list({ limit: 100 }).autoPagingToArray(all),
+    refunds: await stripe.refunds.list({ limit: 100 }).autoPagingToArray(all),
+    disputes: await stripe.disputes.list({ limit: 100 }).autoPagingToArray(all),
+  };
+}
+
+/** Returns whether a card was charged for the order, and the matters that the order must have. */
+function checkOrder(order: Order, { payments, refunds, disputes }: Awaited<ReturnType<typeof readStripe>>) {
+  const attempts = payments.filter(({ metadata }) => metadata.kassa_order === order.ref);
+  assert.ok(
+    attempts.every(({ status }) => status !== "requires_capture"),
+    "an authorization is left open",
+  );
+  const charged = attempts
+    .filter(({ status }) => status === "succeeded")
+    .map(({ id, amount, currency }) => [id, amount, currency]);
+  const isUndone = order.refunds.some(({ id }) => id === "card-failed");
+  if (isUndone) assert.deepEqual([order.refunded, order.fulfilment], [order.total, "cancelled"]);
+  const isSold = order.state === "paid" && !isUndone;
+  assert.deepEqual(charged, isSold ? [[order.reference, cents(order.external_amount), "eur"]] : []);
+
+  const ofOrder = [...refunds, ...disputes].filter(({ payment_intent }) =>
+    attempts.some(({ id }) => id === payment_intent),
+  );
+  const names = ofOrder.map(nameOf);
+  assert.deepEqual(names, [...new Set(names)], "a refund was sent twice");
+  const failed = ofOrder.filter(({ status }) => status === "failed").map(nameOf);
+  const unpaid = order.refunds.filter(
+    ({ id, wallet_amount }) => id === REFUSED || (failed.includes(id) && wallet_amount !== "0"),
+  );
+  const paidBack = ofOrder.filter(({ status }) => ["succeeded", "needs_response", "lost"].includes(status!));
+  const due = order.refunds.filter((record) => isSold && cardPartOf(record) > 0 && !unpaid.includes(record));
+  assert.deepEqual(
+    paidBack.map((it) => [nameOf(it), it.amount]).sort(),
+    due.map((record) => [record.reference ?? record.id, cardPartOf(record)]).sort(),
+  );
+  const matters = [
+    ...unpaid.map(({ id }) => `refund_unpaid ${id}`),
+    ...failed.filter((name) => !unpaid.some(({ id }) => id === name)).map((name) => `refund_owed ${name}`),
+    ...(order.fulfilment === "open" && due.some(({ reference }) => reference) ? ["parcel_open null"] : []),
+  ];
+  return { isSold, matters: matters.map((matter) => `${order.ref} ${matter}`) };
+}
+
+async function compareBooks() {
+  const atStripe = await readStripe();
+  const matters: string[] = [];
+  let unitsTaken = 0;
+  for (const { name, charges, customer } of visits) {
+    try {
+      const orders = await ordersOf(customer);
+      const results = orders.map((order) => checkOrder(order, atStripe));
+      assert.equal(results.filter(({ isSold }) => isSold).length, charges);
+      matters.push(...results.flatMap((result) => result.matters));
+      const standing = orders.filter(({ state }) => state === "held" || state === "paid");
+      const spent = sum(
+        standing.map((order) => cents(order.wallet_amount) - sum(order.refunds.map((it) => cents(it.wallet_amount)))),
+      );
+      assert.equal(cents(await balanceOf(customer.id)), cents(customer.gift) - spent);
+      unitsTaken += sum(standing.flatMap(({ lines }) => lines.map(({ quantity, refunded }) => quantity - refunded)));
+    } catch (cause) {
+      throw new Error(`The books are wrong for a customer who ${name}`, { cause });
+    }
+  }
+  const items = await kassa.listItems({ id: ITEMS.map(({ sku }) => sku) }).toArray();
+  assert.equal(sum(items.map(({ available }) => STOCK - available)), unitsTaken);
+  for (const { running } of workers) {
+    const listed = (await running.matters()).map(({ order, kind, about }) => `${order?.ref} ${kind} ${about}`);
+    assert.deepEqual(listed.sort(), matters.sort());
+  }
+  const { payments, refunds, disputes } = atStripe;
+  assert.equal(payments.filter(({ status }) => status === "succeeded").length, sales.length);
+  const refused = matters.filter((matter) => matter.endsWith(REFUSED)).length;
+  assert.equal(refused > 0, !OLD_SHOPS && disputes.length > 0);
+  return `${payments.length} attempts to pay, ${sales.length} cards charged, ${refunds.length} refunds to cards, ${disputes.length} disputes, ${matters.length} matters, ${refused} of them refused refunds`;
+}
+
+/** A comparison keeps the stand-in busy for seconds, so the workers go first. The test waits for as long as their backlog changes. */
+async function booksAgree(): Promise<string> {
+  for (let left = await eventually(backlog); left !== "0,0"; left = await eventually(backlog)) {
+    await eventually(
+      async () => assert.notEqual(await backlog(), left, `the workers are stuck with ${left} payments`),
+      500,
+    );
+  }
+  return eventually(async () => {
+    assert.equal(await backlog(), "0,0", "the workers have payments left");
+    return compareBooks();
+  }, 2000);
+}
+
+/** The books must agree both while the incidents last and after they have ended. */
+async function goThroughIncidents() {
+  const endings: (() => Promise<unknown>)[] = [];
+  await whileKillingPods(sales, async ({ customer, incident }) => {
+    const order = await paidOrderOf(customer);
+    const { reference, total, refunded, external_amount, refunds } = order;
+    const left = Math.min(cents(total) - cents(refunded), cents(external_amount) - sum(refunds.map(cardPartOf)));
+    endings.push(await (left > 0 ? incident : refundsFail)(reference!, left, order));
+  });
+  await booksAgree();
+  await whileKillingPods(endings, (end) => end());
+  await booksAgree();
+}
+
+/** The shop of 0.3.0 must pay no settled refund. An ordinary refund shows that the shop is at work, and is not paid again. */
+async function meetShopWithoutCorrections(directory: string) {
+  const orders = await Promise.all(sales.map(({ customer }) => paidOrderOf(customer)));
+  const order = orders.find(({ refunds }) =>
+    refunds.some(({ reference, voided }) => reference?.startsWith("re_") && !voided),
+  )!;
+  await outage(async () => {
+    const released = await startReleasedShop(directory);
+    await refund(order, "ordinary", { amount: "0.01" });
+    for (const { reference } of orders) await released.settle(reference!);
+    await released.kill();
+    assert.deepEqual([...released.paid], ["ordinary"]);
+  });
+  await askToSettle(order.reference!);
+  assert.equal((await cardRefunds(order.reference!)).filter((amount) => amount === 1).length, 1);
+}
+
+test(`${PAYMENTS} card payments end the same in kassa and at Stripe, ${OLD_SHOPS ? "beside old shops" : "or on the list"}`, async (t) => {
+  if (OLD_SHOPS) await addOldShop(`${OLD_SHOPS}/0.4.0/examples/shop`);
+  for (const { sku, price } of ITEMS) await addItem(sku, price, STOCK);
+  await whileKillingPods(visits, async ({ customer, act }) => {
+    if (customer.gift !== "0") await topUp(customer.id, customer.gift);
+    await act(await customer.order(3), customer);
+  });
+  // A refund makes a worker look at its payment again, which would hide a payment that the worker has forgotten.
+  await booksAgree();
+  await whileKillingPods(sales, async ({ customer, afterSale }) => afterSale(await paidOrderOf(customer)));
+  await booksAgree();
+  await goThroughIncidents();
+  await calmDown();
+  if (OLD_SHOPS) await meetShopWithoutCorrections(`${OLD_SHOPS}/0.3.0/examples/shop`);
+
+  t.diagnostic(await booksAgree());
+  for (const [fault, times] of Object.entries(counts).sort()) t.diagnostic(`${fault}: ${times}`);
+  for (const fault of ["webhooks lost", "webhooks late", "webhooks doubled", "kills of pods", "kills after"]) {
+    assert.ok(
+      Object.keys(counts).some((name) => name.startsWith(fault)),
+      `no ${fault}`,
+    );
+  }
+});

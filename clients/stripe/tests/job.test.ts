@@ -1,0 +1,132 @@
+// The background job, step by step, and its list.
+
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { Reconciler } from "../src/job/reconciler.js";
+import { settingsFromEnv } from "../src/settings.js";
+import { advanceDispute, chargeBack, failRefund } from "./bank.js";
+import { authorize, cardRefunds, hold, refund, refundInDashboard, refundsAtStripe, ship, statusOf } from "./sales.js";
+import { kassa, stripe, variablesWith } from "./setup.js";
+
+const MINUTE_MS = 60_000;
+/** Earlier tests have left orders and payments, which each job must leave alone. */
+function startJob(t: TestContext, metadata = { channel: randomUUID() }, variables = variablesWith()) {
+  const settings = { ...settingsFromEnv(variables), stripePollSeconds: undefined };
+  const job = new Reconciler({ kassa, stripe, orders: metadata, log() {} }, settings);
+  /** Lets time pass, reads all pages, and gives the kind and amount of each matter. */
+  async function catchUp(minutes = 0) {
+    const now = Date.now() + minutes * MINUTE_MS;
+    if (minutes) t.mock.method(Date, "now", () => now);
+    while (await job.step());
+    return job.agenda.matters().map(({ kind, amount }) => `${kind} ${amount}`);
+  }
+  return { job, metadata, variables, catchUp };
+}
+
+test("without any webhook, a payment is captured, its refund is paid, and the refund's failure is listed", async (t) => {
+  const { metadata, catchUp } = startJob(t);
+  const { order, payment } = await hold({ metadata });
+  await catchUp();
+  assert.equal(await statusOf(payment), "succeeded");
+  await refund(order, "first", { amount: "3" });
+  assert.deepEqual([await catchUp(), await cardRefunds(payment)], [[], [300]]);
+  await failRefund((await refundsAtStripe(payment))[0]!);
+  assert.deepEqual([await catchUp(), await catchUp(10)], [[], ["refund_owed 3"]]);
+});
+
+test("a shipment closes a matter, and its void reopens that", async (t) => {
+  const { metadata, catchUp } = startJob(t);
+  const { order, payment } = await hold({ metadata });
+  await catchUp();
+  await refundInDashboard(payment, 100);
+  assert.deepEqual([await catchUp(10), await catchUp()], [["parcel_open 1"], ["parcel_open 1"]]);
+  await ship(order);
+  assert.deepEqual(await catchUp(), []);
+  await kassa.voidShipmentByRef(order.ref, "parcel", { reason: "test" });
+  assert.deepEqual(await catchUp(), ["parcel_open 1"]);
+});
+
+test("a dismissed refund stays unpaid, and is listed again when its dispute is won", async (t) => {
+  const { job, metadata, catchUp } = startJob(t);
+  const { order, payment } = await hold({ metadata });
+  await catchUp().then(() => ship(order));
+  const dispute = await chargeBack(payment, 200);
+  await refund(order, "first", { amount: "3" });
+  assert.deepEqual(await catchUp(), ["refund_unpaid 3"]);
+  assert.ok(job.agenda.dismiss(job.agenda.matters()[0]!.id));
+  assert.deepEqual(await catchUp(10), []);
+  await advanceDispute(dispute, "won", 200);
+  assert.deepEqual([await catchUp(10), await cardRefunds(payment)], [["refund_unpaid 3"], []]);
+});
+
+test("a paid order whose reference is not its payment is listed, unless it is another program's", async (t) => {
+  const { metadata, catchUp } = startJob(t);
+  const orders = await Promise.all(
+    [metadata, metadata, metadata, {}].map(async (it) => (await hold({ metadata: it })).order),
+  );
+  const references = ["invoice 7", "pi_unknown", await authorize(orders[2]!, { metadata: {} }), "invoice 8"];
+  await Promise.all(orders.map(({ ref }, n) => kassa.captureOrderByRef(ref, { reference: references[n] })));
+  assert.deepEqual(await catchUp(), Array(3).fill("payment_unknown 8"));
+});
+
+test("a refund that gets no answer is listed as stuck, and is paid once Stripe answers", async (t) => {
+  const { metadata, catchUp } = startJob(t);
+  const { order, payment } = await hold({ metadata });
+  await catchUp();
+  await refund(order, "first", { amount: "3" });
+  const { mock } = t.mock.method(stripe.refunds, "create", () => Promise.reject(new Error("500")));
+  for (let tries = 1; tries < 7; tries++) assert.deepEqual(await catchUp(1), []);
+  assert.deepEqual(await catchUp(1), ["stuck 8"]);
+  mock.restore();
+  assert.deepEqual([await catchUp(2), await cardRefunds(payment)], [[], [300]]);
+});
+
+test("the state file of the example shop is continued, and what its alerts said is listed", async (t) => {
+  const first = startJob(t);
+  const [failed, waiting] = await Promise.all([hold({ metadata: first.metadata }), hold({ metadata: first.metadata })]);
+  await first.catchUp();
+  await failRefund(await refundInDashboard(failed.payment, 100));
+  const { cursor: feedCursor } = await kassa.listEvents({ from: "now" }).page();
+  await refund(waiting.order, "first", { amount: "3" });
+  const variables = variablesWith();
+  mkdirSync(variables.STATE_DIR);
+  const old = {
+    feedCursor,
+    recentStripeEvents: [],
+    unsettled: [waiting.payment],
+    retries: {},
+    stripeListedAtMs: Date.now(),
+  };
+  writeFileSync(`${variables.STATE_DIR}/reconciler.json`, JSON.stringify(old));
+  // Stripe no longer lists the events.
+  t.mock.method(stripe.events, "list", () => []);
+  const reads = t.mock.method(kassa, "listEvents").mock;
+  assert.deepEqual(await startJob(t, first.metadata, variables).catchUp(), ["refund_owed 1"]);
+  assert.deepEqual([reads.calls[0]!.arguments[0]!.cursor, await cardRefunds(waiting.payment)], [feedCursor, [300]]);
+});
+
+test("after an outage longer than Stripe keeps events, all orders are checked", async (t) => {
+  const { metadata, catchUp } = startJob(t);
+  const { payment } = await hold({ metadata });
+  await catchUp().then(() => catchUp());
+  await chargeBack(payment, 800);
+  t.mock.method(stripe.events, "list", () => []);
+  assert.deepEqual(await catchUp(31 * 24 * 60), ["parcel_open 8"]);
+});
+
+test("a month without sales, with one stuck payment, stays within Stripe's allowance for reads", async (t) => {
+  const { job } = startJob(t);
+  let [now, lists, tries] = [Date.now(), 0, 0];
+  t.mock.method(Date, "now", () => now);
+  t.mock.method(job, "save", () => {});
+  t.mock.method(kassa, "listEvents", () => ({ page: () => ({ data: [] }) }));
+  t.mock.method(kassa, "findOrders", () => ({ page: () => ({ data: [] }) }));
+  t.mock.method(stripe.events, "list", () => ++lists && []);
+  t.mock.method(stripe.paymentIntents, "retrieve", () => Promise.reject(new Error(`try ${++tries}`)));
+  job.agenda.add("pi_stuck");
+  for (const end = now + 31 * 24 * 60 * MINUTE_MS; now < end; now += 5 * MINUTE_MS) await job.step();
+  assert.ok(lists > 31 * 24 && lists < 10_000 / 2, `${lists} lists`);
+  assert.ok(tries > 31 && tries < 500 / 3, `${tries} tries`);
+});

@@ -1,5 +1,6 @@
 //! `kassa import` into a running pod.
 
+mod edits;
 mod preflight;
 mod scopes;
 

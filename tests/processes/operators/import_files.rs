@@ -517,3 +517,15 @@ proptest! {
         prop_assert_eq!(shown(writer.into_inner().unwrap()), rows);
     }
 }
+
+#[test]
+fn a_cell_cannot_close_the_quotes_of_its_message() {
+    let said = shown("sku,price\n\"A\"\" is fine, but \"\"B\\\",1\n\"A\"\" is fine, but \"\"B\\\",2\n");
+    assert!(said.contains(r#": "A\" is fine, but \"B\\" is also in row 2"#), "{said}");
+}
+
+#[test]
+fn an_export_in_json_is_refused_as_such() {
+    let said = shown("{\"sku\":\"MUG\",\"price\":\"5\"}\n");
+    assert!(said.contains("export it with --format csv"), "{said}");
+}

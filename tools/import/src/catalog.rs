@@ -2,12 +2,14 @@
 //!
 //! The cluster cannot search for a similar id. So if the file has an id or a location that is new, all accounts are listed.
 //! Memory grows with the file and with the number of different locations, and not with the cluster's accounts.
+//! Only [`has_case_pair`] keeps a hash of each account.
 
 use super::client::{Account, Client};
 use super::fault::Fault;
 use super::header::Kind;
 use super::row::Row;
-use super::spelling::fold;
+use super::spelling::{CasePairFinder, fold};
+use kassa_contract::money::Money;
 use kassa_contract::v1::ROWS_MAX;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::rc::Rc;
@@ -29,7 +31,10 @@ pub struct Scopes {
 /// The names that a file uses. Ids are kept as hashes.
 #[derive(Default)]
 pub struct FileIndex {
-    ids: HashSet<u64>,
+    /// For each id, whether one of its rows has a count or a balance above 0.
+    ids: HashMap<u64, bool>,
+    /// Whether two of the ids differ only in letter case.
+    pub has_case_pair: bool,
     /// For each folded id, whether the file has several spellings of it.
     folded_ids: HashMap<u64, bool>,
     /// Each pair of an id and one of its named currencies or locations.
@@ -43,17 +48,23 @@ pub struct FileIndex {
 }
 
 impl FileIndex {
-    pub fn new(rows: impl Iterator<Item = Result<Row, Fault>>) -> Result<Self, Fault> {
+    pub fn new(kind: Kind, rows: impl Iterator<Item = Result<Row, Fault>>) -> Result<Self, Fault> {
         let mut index = Self { rows: Some(Vec::new()), ..Self::default() };
+        let mut case_pairs = CasePairFinder::default();
         for row in rows {
             let row = row?;
-            if index.ids.insert(hash(&row.id)) {
+            if !index.ids.contains_key(&hash(&row.id)) {
+                index.has_case_pair = index.has_case_pair || case_pairs.completes_pair(&row.id);
                 index
                     .folded_ids
                     .entry(hash(&fold(&row.id)))
                     .and_modify(|several| *several = true)
                     .or_default();
             }
+            *index.ids.entry(hash(&row.id)).or_default() |= match kind {
+                Kind::Items => row.stock > Some(0),
+                Kind::Customers => row.amount > Some(Money::ZERO),
+            };
             index.scopes.extend(row.currency.map(|it| hash_scope(&row.id, &it.to_string())));
             index.scopes.extend(row.location.as_ref().map(|it| hash_scope(&row.id, it)));
             index.locations.extend(row.location.clone());
@@ -75,19 +86,32 @@ impl FileIndex {
         scopes.iter().filter(move |scope| !self.scopes.contains(&hash_scope(id, scope)))
     }
 
+    /// Whether one of the id's rows has a count or a balance above 0.
+    pub fn adds_units_or_money(&self, id: &str) -> bool {
+        self.ids.get(&hash(id)) == Some(&true)
+    }
+
     pub fn has_several_spellings(&self, id: &str) -> bool {
         self.ids.len() > self.folded_ids.len() && self.folded_ids.get(&hash(&fold(id))) == Some(&true)
     }
 }
 
+struct AccountSummary {
+    scopes: Rc<Scopes>,
+    version: u64,
+    /// The hash of the price or balance in the unnamed currency.
+    amount_hash: u64,
+    on_hand: u64,
+}
+
 #[derive(Default)]
 pub struct Catalog {
-    /// The scopes and the version of each account that the file names, by the hash of its id.
-    accounts: HashMap<u64, (Rc<Scopes>, u64)>,
+    /// The accounts that the file names, by the hashes of their ids.
+    accounts: HashMap<u64, AccountSummary>,
     shared_scopes: HashSet<Rc<Scopes>>,
     /// The ids that the file has only in another spelling, by the hash of the folded id. A file that has both spellings
     /// tells them apart, and its import must be able to go on after an interruption between the two.
-    similar_ids: HashMap<u64, String>,
+    similar_ids: HashMap<u64, Vec<String>>,
     /// The file's alternative ids that exist and are no row's id, by their hashes.
     former_ids: HashMap<u64, String>,
     locations: HashSet<String>,
@@ -117,11 +141,27 @@ impl Catalog {
 
     /// The scopes and the version of an account, if the account exists.
     pub fn account(&self, id: &str) -> Option<(&Scopes, u64)> {
-        self.accounts.get(&hash(id)).map(|(scopes, version)| (&**scopes, *version))
+        self.accounts.get(&hash(id)).map(|account| (&*account.scopes, account.version))
     }
 
-    pub fn similar_id(&self, id: &str) -> Option<&String> {
-        if self.similar_ids.is_empty() { None } else { self.similar_ids.get(&hash(&fold(id))) }
+    /// Whether the row's account has the row's amount in the unnamed currency.
+    pub fn has_amount(&self, row: &Row) -> bool {
+        self.accounts.get(&hash(&row.id)).zip(row.amount).is_some_and(|(account, amount)| {
+            account.scopes.has_unnamed_amount && account.amount_hash == hash(&amount.to_string())
+        })
+    }
+
+    /// Whether the row's item has the row's count at the unnamed location.
+    pub fn has_count(&self, row: &Row) -> bool {
+        self.accounts.get(&hash(&row.id)).is_some_and(|item| row.stock == Some(item.on_hand))
+    }
+
+    /// For an id that is new, its other spellings that exist and that the file lacks.
+    pub fn similar_ids(&self, id: &str) -> &[String] {
+        if self.similar_ids.is_empty() || self.account(id).is_some() {
+            return &[];
+        }
+        self.similar_ids.get(&hash(&fold(id))).map_or(&[], Vec::as_slice)
     }
 
     /// The alternative id of a row's variant, if an item has that id.
@@ -167,13 +207,13 @@ impl Catalog {
                 self.add_spelling(location);
             }
         }
-        if !file.ids.contains(&hash(&id)) {
+        if !file.ids.contains_key(&hash(&id)) {
             if file.alternative_ids.contains(&hash(&id)) {
                 self.former_ids.insert(hash(&id), id.clone());
             }
             let folded = hash(&fold(&id));
             if file.folded_ids.contains_key(&folded) {
-                self.similar_ids.insert(folded, id);
+                self.similar_ids.entry(folded).or_default().push(id);
             }
             return;
         }
@@ -191,7 +231,24 @@ impl Catalog {
             self.shared_scopes.insert(scopes.clone());
             scopes
         });
-        self.accounts.insert(hash(&id), (scopes, account.version));
+        let Account { version, amount, on_hand, .. } = account;
+        self.accounts
+            .insert(hash(&id), AccountSummary { scopes, version, amount_hash: hash(&amount), on_hand });
+    }
+}
+
+/// Whether two of the cluster's items, or two of its customers, have ids that differ only in letter case.
+pub async fn has_case_pair(client: &mut Client, kind: Kind) -> anyhow::Result<bool> {
+    let (mut case_pairs, mut cursor) = (CasePairFinder::default(), None);
+    loop {
+        let page = client.page(kind, cursor.as_deref()).await?;
+        if page.accounts.iter().any(|(id, _)| case_pairs.completes_pair(id)) {
+            return Ok(true);
+        }
+        cursor = page.cursor;
+        if cursor.is_none() {
+            return Ok(false);
+        }
     }
 }
 

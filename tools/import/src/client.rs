@@ -65,6 +65,14 @@ pub struct Account {
 }
 
 impl Account {
+    fn with_id(kind: Kind, found: &Value) -> anyhow::Result<(String, Self)> {
+        let (id_field, amount_field) = match kind {
+            Kind::Items => ("sku", "price"),
+            Kind::Customers => ("id", "balance"),
+        };
+        Ok((text(&found[id_field])?, Self::new(found, amount_field)?))
+    }
+
     /// Reads an account from the cluster's JSON. The fields for currencies and locations are optional, because a pod of release
     /// 0.2.0 does not send them.
     fn new(found: &Value, amount_field: &str) -> anyhow::Result<Self> {
@@ -132,6 +140,11 @@ impl Client {
 
     /// Looks up at most 128 ids. Returns the accounts that exist, by id.
     pub async fn accounts(&mut self, kind: Kind, ids: &[&str]) -> anyhow::Result<HashMap<String, Account>> {
+        self.look_up(kind, ids).await?.iter().map(|found| Account::with_id(kind, found)).collect()
+    }
+
+    /// Looks up at most 128 ids. Returns the JSON of the accounts that exist.
+    pub async fn look_up(&mut self, kind: Kind, ids: &[&str]) -> anyhow::Result<Vec<Value>> {
         let path = path_of(kind);
         let mut queries: Vec<String> = Vec::new();
         for id in ids {
@@ -143,25 +156,19 @@ impl Client {
                 _ => queries.push(format!("{path}?{parameter}")),
             }
         }
-        let mut accounts = HashMap::new();
+        let mut accounts = Vec::new();
         for query in queries {
-            accounts.extend(self.fetch_page(kind, query).await?.accounts);
+            let mut answer = parse(&self.ask(&Request::get(query)).await?)?;
+            accounts.append(answer.get_mut("data").and_then(Value::as_array_mut).context(NOT_KASSA)?);
         }
         Ok(accounts)
     }
 
     /// Fetches a page of the list of all items or customers. `cursor` comes from the page before.
     pub async fn page(&mut self, kind: Kind, cursor: Option<&str>) -> anyhow::Result<Page> {
-        self.fetch_page(kind, page_query(path_of(kind), PAGE_MAX, cursor)).await
-    }
-
-    async fn fetch_page(&mut self, kind: Kind, query: String) -> anyhow::Result<Page> {
-        let (id_field, amount_field) = match kind {
-            Kind::Items => ("sku", "price"),
-            Kind::Customers => ("id", "balance"),
-        };
+        let query = page_query(path_of(kind), PAGE_MAX, cursor);
         let answer = parse(&self.ask(&Request::get(query)).await?)?;
-        let account = |found: &Value| Ok((text(&found[id_field])?, Account::new(found, amount_field)?));
+        let account = |found: &Value| Account::with_id(kind, found);
         Ok(Page {
             accounts: list(&answer["data"])?.iter().map(account).collect::<anyhow::Result<_>>()?,
             cursor: answer["cursor"].as_str().map(str::to_owned),

@@ -95,12 +95,14 @@ impl From<Fault> for Faults {
     }
 }
 
-/// Quotes, escapes and shortens text from the file, for a message of one line.
+/// Quotes, escapes and shortens text from the file, for a message of one line. As in JSON, a quotation mark gets a backslash,
+/// so that the text cannot pass for a part of the sentence.
 pub fn quote(text: &str) -> String {
-    match text.char_indices().nth(QUOTED_CHARS_MAX) {
-        Some((end, _)) => format!("\"{}…\"", escape(&text[..end])),
-        None => format!("\"{}\"", escape(text)),
-    }
+    let (shown, ellipsis) = match text.char_indices().nth(QUOTED_CHARS_MAX) {
+        Some((end, _)) => (&text[..end], "…"),
+        None => (text, ""),
+    };
+    format!("\"{}{ellipsis}\"", escape(&shown.replace('\\', r"\\").replace('"', r#"\""#)))
 }
 
 /// Formats a count with its noun, as in "1 item" or "2 items".

@@ -3,12 +3,13 @@
 use super::encoding::Decoder;
 use super::fault::{Fault, Faults};
 use super::handles::Handles;
-use super::header::{Header, Kind};
+use super::header::{Header, Kind, advise_on_names};
 use super::options::{HandleIds, Options};
 use super::records::{Record, Records};
 use super::repeats::GroupSizes;
 use super::row::Row;
 use super::rows::{Findings, Reading, RowReader};
+use super::shop::Caveat;
 use std::collections::HashSet;
 use std::io::{Cursor, Read, Seek};
 
@@ -38,6 +39,8 @@ pub struct Checked<'a, R> {
     pub bad_rows: u64,
     /// Lines that tell the user how the file is read, and which rows are skipped or special.
     pub notes: Vec<String>,
+    /// Further lines for a dry run. An import compares those columns with the cluster instead.
+    pub dry_run_notes: Vec<String>,
 }
 
 /// The faults for which a whole file is rejected.
@@ -95,6 +98,7 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
             count: 0,
             bad_rows: 0,
             notes: Vec::new(),
+            dry_run_notes: Vec::new(),
         };
         let mut pass = file.check(|_| {})?;
         if pass.faults.count() > 0 {
@@ -108,10 +112,12 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
                 return Err(Rejection { faults: pass.faults, has_good_rows: false });
             }
         }
+        let dry_run_notes = pass.findings.notes.split_off(Caveat::NotForSale).lines(options);
         let (header, mut notes) = (&file.reading.header, pass.findings.notes.lines(options));
         if pass.ids == 0 {
             let text = format!("no {} follows the header", header.kind.noun());
             notes.insert(0, text);
+            notes.extend(header.unread_name().filter(|_| header.is_export()).as_ref().map(advise_on_names));
             return Err(Fault::in_row(header.row, notes.join("; ")).into());
         }
         notes.insert(0, header.describe(options));
@@ -122,6 +128,7 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
             count: pass.ids,
             bad_rows: pass.bad_rows,
             notes,
+            dry_run_notes,
             group_sizes: pass.group_sizes,
             priced_rows: pass.findings.priced_rows,
             ..file
@@ -157,6 +164,14 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
                 .map_or_else(|fault| (Vec::new(), Some(fault)), |rows| (rows, None));
             rows.into_iter().map(Ok).chain(fault.map(Err))
         }))
+    }
+
+    /// Reads the file again, and yields the records below the header, including those that are skipped.
+    pub fn records(&mut self) -> Result<impl Iterator<Item = Result<Record, Fault>>, Fault> {
+        let Header { row, separator, .. } = self.reading.header;
+        let records = Records::new(self.decoder.decode(&mut self.source)?, separator);
+        Ok(records
+            .filter(move |record| !record.as_ref().is_ok_and(|it| it.row <= row || it.is_empty_from(0))))
     }
 
     /// With `--ids-from-handles`, reads the file again, and calls `found` with each row's number and [`Handles::alternative_id`].

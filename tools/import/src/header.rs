@@ -7,6 +7,7 @@ use super::inventory::Inventory;
 use super::options::{Field, HandleIds, Options};
 use super::records::{Record, Records, trim};
 use kassa_client::csv;
+use kassa_contract::shell;
 use std::io::{Read, Seek};
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
@@ -181,6 +182,17 @@ impl Header {
         find_column(&self.columns, names)
     }
 
+    /// Whether `kassa export` wrote the file, even if some of its columns were deleted since.
+    pub fn is_export(&self) -> bool {
+        self.format == Format::Kassa || self.id_check.is_some()
+    }
+
+    /// The items' column `name`, unless a flag selects a column of names.
+    pub fn unread_name(&self) -> Option<Column> {
+        let is_unread = self.kind == Kind::Items && self.name.is_none();
+        self.unread_columns().find(|column| is_unread && key(&column.name) == "name")
+    }
+
     /// Whether an id may have several rows, for its currencies or its locations.
     pub const fn groups_rows(&self) -> bool {
         self.scope.currency.is_some() || self.scope.location.is_some() || self.inventory.is_some()
@@ -238,8 +250,15 @@ impl Header {
         fields.extend(currency.or_else(|| Some(from(Field::Currency, self.scope.currency.as_ref()?))));
         fields.extend(self.scope.location.as_ref().map(|column| from(Field::Location, column)));
         fields.extend(self.name.as_ref().map(|column| from(Field::Name, column)));
+        // The names of an export are compared with the cluster, so that an unedited export gets no such hint.
+        let unread_name = self.unread_name().filter(|_| self.format == Format::Plain && !self.is_export());
+        fields.extend(unread_name.map(|column| format!("no name ({})", advise_on_names(&column))));
         format!("reading {}s{origin}: {}", self.kind.noun(), fields.join(", "))
     }
+}
+
+pub fn advise_on_names(column: &Column) -> String {
+    format!("--column name={} imports the names", shell::word(&column.name))
 }
 
 /// A row that may be the header.
@@ -392,14 +411,18 @@ impl<'a> Candidate<'a> {
         let inventory = Inventory::find(columns, stock.filter(|_| is_chosen))
             .filter(|_| self.layout.format == Format::Plain);
         let missing_price = || self.missing(Field::Price, self.wanted(self.layout)[1].1);
-        let may_have_prices = self.keys.iter().any(|key| key.contains("price"));
+        let may_have_prices = self.keys.iter().any(|key| key.contains("price") && key != "hasprice");
         match (inventory, stock) {
             (Some(Inventory::Locations(_)), _) if self.options.location.is_some() => Err(self.fault(
                 "the file has a column for each location; leave out --location, or choose a column with --column stock=NAME",
             )),
             (Some(inventory), _) => Ok(Some(inventory)),
             (None, None) if self.options.column(Field::Name).is_some() && !may_have_prices => Ok(None),
-            (None, None) => Err(missing_price()),
+            (None, None) => Err(match find_column(columns, &["name"]).filter(|_| !may_have_prices) {
+                Some(column) => missing_price()
+                    .or_advise(&format!("give --column name={} to import only the names", shell::word(&column.name))),
+                None => missing_price(),
+            }),
             // If a column has a name like "unit price", the user probably wants prices too, so do not silently import only the
             // counts.
             (None, Some(stock)) if !is_chosen && may_have_prices => {
@@ -438,6 +461,10 @@ impl<'a> Candidate<'a> {
     }
 
     fn missing(&self, field: Field, name: &str) -> Fault {
+        if trim(self.record.cell(0)).starts_with("{\"") {
+            return self
+                .fault("the file looks like JSON, but an import reads CSV; export it with --format csv");
+        }
         let cells = self.record.cells.iter().map(|cell| trim(cell)).filter(|cell| !cell.is_empty());
         let mut names: Vec<String> = cells.take(NAMES_SHOWN_MAX + 1).map(quote).collect();
         if let Some(last) = names.get_mut(NAMES_SHOWN_MAX) {

@@ -77,20 +77,14 @@ impl<'a> IdReader<'a> {
     }
 
     /// Reads an id for which `kassa export` wrote a checksum into the `id_check` column, to detect changes by a
-    /// spreadsheet. Tries the cell with and without escapes and spaces, and returns the form that matches the checksum.
-    /// Such an id needs no plausibility checks.
+    /// spreadsheet. Such an id needs no plausibility checks.
     fn read_checked(&self, record: &Record, check: &str) -> Result<String, Fault> {
         let cell = record.cell(self.header.id.index);
-        let is_right = |id: &str| csv::id_check(id).eq_ignore_ascii_case(check) && check_id(id).is_ok();
-        // `kassa export` puts an apostrophe before an id that a spreadsheet would misread. Some spreadsheets remove the
-        // apostrophe and others keep it, so try both forms.
-        let readings = [csv::unescape(cell), cell, csv::unescape(trim(cell)), trim(cell)];
-        let restored = std::iter::once_with(|| spelling::restore(readings[2]));
-        if let Some(id) = readings.into_iter().map(str::to_owned).chain(restored).find(|id| is_right(id)) {
+        if let Some(id) = exported_id(cell, check) {
             return Ok(id);
         }
         let mut padded = (1..=LEADING_ZEROS_MAX).map(|zeros| "0".repeat(zeros) + trim(cell));
-        let why = match padded.find(|id| is_right(id)) {
+        let why = match padded.find(|id| matches_check(id, check)) {
             Some(id) => format!(
                 "does not match its id_check, which is that of {}; format the column as text and put the zeros back",
                 quote(&id)
@@ -168,6 +162,19 @@ impl<'a> IdReader<'a> {
             String::new()
         }
     }
+}
+
+/// Tries the cell with and without escapes and spaces, and returns the form that matches the row's `id_check`.
+pub fn exported_id(cell: &str, check: &str) -> Option<String> {
+    // `kassa export` puts an apostrophe before an id that a spreadsheet would misread. Some spreadsheets remove the
+    // apostrophe and others keep it, so try both forms.
+    let readings = [csv::unescape(cell), cell, csv::unescape(trim(cell)), trim(cell)];
+    let restored = std::iter::once_with(|| spelling::restore(readings[2]));
+    readings.into_iter().map(str::to_owned).chain(restored).find(|id| matches_check(id, check))
+}
+
+fn matches_check(id: &str, check: &str) -> bool {
+    csv::id_check(id).eq_ignore_ascii_case(check) && check_id(id).is_ok()
 }
 
 fn made_id_fault(record: &Record, handle: &Column, id: &str, why: &str) -> Fault {

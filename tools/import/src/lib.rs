@@ -11,6 +11,7 @@
 //! id. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
 //! `legacy` decides whether currencies and locations are ignored, as in release 0.2.0.
 //! `preflight` refuses rows that would duplicate something in the cluster, of which `catalog` has a summary.
+//! `edits` names the edits in an export of kassa that are not imported.
 //! `send` hands each `batch` of rows to `items` or `customers`, which write them through `client`.
 
 mod batch;
@@ -19,6 +20,7 @@ mod client;
 mod column;
 mod currency;
 mod customers;
+mod edits;
 mod encoding;
 mod fault;
 mod file;
@@ -137,6 +139,7 @@ fn stopped(error: impl std::fmt::Display) -> fail::Failure {
 }
 
 fn dry_run(args: &ImportArgs, file: &mut Checked<Source>) -> anyhow::Result<Exit> {
+    file.dry_run_notes.iter().for_each(|note| say(note));
     let kind = file.kind();
     let (bad_rows, exit) = match file.bad_rows {
         0 => ("no fault".to_owned(), Exit::Done),
@@ -185,6 +188,8 @@ fn import(
     {
         return Ok(reject(args, &rejection));
     }
+    let unused_edits = runtime.block_on(edits::find_unused(options, &targets, file)).map_err(stopped)?;
+    unused_edits.iter().for_each(|line| say(line));
     let tally = runtime.block_on(import.send(&targets, file.groups()?, count))?;
     print::line(&tally.summary(import.kind, file.bad_rows));
     Ok(if tally.is_complete() && file.bad_rows == 0 { Exit::Done } else { Exit::Wrong })

@@ -6,6 +6,7 @@ use super::handles::Handles;
 use super::header::Header;
 use super::records::{Record, trim};
 use super::spelling;
+use kassa_client::csv;
 use kassa_contract::v1::TEXT_BYTES_MAX;
 use std::collections::HashMap;
 
@@ -29,8 +30,9 @@ impl<'a> NameReader<'a> {
 
     /// The name of the row's item, on one line. `None` if the row gives no name.
     pub fn read(&mut self, record: &Record) -> Result<Option<String>, Fault> {
-        let cell = spelling::restore(self.header.unescape(trim(record.cell(self.column.index))));
-        let name = self.name_variant(record, cell).split_whitespace().collect::<Vec<_>>().join(" ");
+        let cell = trim(record.cell(self.column.index));
+        let cell = if self.header.is_export() { csv::unescape(cell) } else { self.header.unescape(cell) };
+        let name = one_line(&self.name_variant(record, spelling::restore(cell)));
         let why = if self.is_encoding_guessed && !spelling::is_western(&name) {
             spelling::MAY_BE_MISREAD.to_owned()
         } else if name.contains(char::is_control) {
@@ -61,4 +63,9 @@ impl<'a> NameReader<'a> {
             format!("{title} - {}", options.join(" / "))
         }
     }
+}
+
+/// Replaces each run of spaces and line breaks by one space.
+pub fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -25,6 +25,8 @@ pub enum Note {
     Uncounted,
     #[strum(to_string = "without a price, so only the stock is set")]
     OnlyCounted,
+    #[strum(to_string = "with an id_check but no balance, so no balance is changed")]
+    EmptiedBalance,
     #[strum(to_string = "without a name, so no name is set")]
     Nameless,
     #[strum(to_string = "with a negative stock, which is counted as 0")]
@@ -130,6 +132,14 @@ impl Notes {
         self.caveats.entry((caveat, column)).or_default().push(row);
     }
 
+    /// Moves the rows that have a caveat to notes of their own.
+    pub fn split_off(&mut self, caveat: Caveat) -> Self {
+        let (taken, kept) =
+            std::mem::take(&mut self.caveats).into_iter().partition(|((it, _), _)| *it == caveat);
+        self.caveats = kept;
+        Self { caveats: taken, ..Self::default() }
+    }
+
     pub fn add_count_at(&mut self, location: &str) {
         *self.locations.entry(location.to_owned()).or_default() += 1;
     }
@@ -142,12 +152,7 @@ impl Notes {
         });
         let caveats = self.caveats.iter().map(|((caveat, column), rows)| {
             let (meaning, effect) = caveat.explain(options);
-            format!(
-                "column {} {meaning} in {} ({}); {effect}",
-                quote(column),
-                counted(rows.count, "row"),
-                rows.list()
-            )
+            rows.describe_column(column, meaning, effect)
         });
         let warnings = self.warnings.iter().map(|(warning, rows)| {
             let (finding, effect) = warning.explain();
@@ -168,7 +173,7 @@ pub fn list_locations(locations: &BTreeMap<String, u64>, noun: &str) -> Option<S
 }
 
 #[derive(Default)]
-struct RowList {
+pub struct RowList {
     count: u64,
     last: u64,
     ranges: Vec<RangeInclusive<u64>>,
@@ -177,7 +182,7 @@ struct RowList {
 
 impl RowList {
     /// Adds a row number. Rows must be added in ascending order, and a repeated row counts once.
-    fn push(&mut self, row: u64) {
+    pub fn push(&mut self, row: u64) {
         if self.last == row {
             return;
         }
@@ -190,6 +195,16 @@ impl RowList {
         } else {
             self.is_cut_short = true;
         }
+    }
+
+    /// Says what a column has in these rows, and what the import does with it.
+    pub fn describe_column(&self, column: &str, meaning: &str, effect: &str) -> String {
+        format!(
+            "column {} {meaning} in {} ({}); {effect}",
+            quote(column),
+            counted(self.count, "row"),
+            self.list()
+        )
     }
 
     /// Formats the row numbers, as in "row 2" or "rows 2, 5-7".

@@ -3,11 +3,14 @@
 //! A row that probably means something that exists, in another spelling or without its currency or location, is refused.
 //! Its import would add an account, a location or a price that can never be removed, and would leave the intended one as it
 //! is. Such a row stops the whole file, like any other fault: a forgotten flag also makes the rows of new items wrong.
+//!
+//! Real shops do have similar ids, though. So a similar new id is refused only if it would double units or money, and even
+//! then not if it differs only in letter case, in a shop that tells ids apart by their case.
 
 use super::batch::Import;
-use super::catalog::{Catalog, FileIndex, Scopes};
+use super::catalog::{self, Catalog, FileIndex, Scopes};
 use super::client::Client;
-use super::fault::{Fault, Faults, quote};
+use super::fault::{Fault, Faults, counted, quote};
 use super::file::{Checked, Rejection};
 use super::header::{Header, Kind};
 use super::items;
@@ -15,7 +18,7 @@ use super::notes::{Notes, Warning};
 use super::options::{Field, Options};
 use super::row::Row;
 use super::source::Source;
-use super::spelling::fold;
+use super::spelling::{differ_only_in_case, fold};
 use kassa_client::Target;
 use kassa_contract::exit::say;
 use kassa_contract::money::Money;
@@ -30,9 +33,9 @@ pub async fn check(
     file: &mut Checked<'_, Source>,
 ) -> anyhow::Result<Option<Rejection>> {
     let mut client = Client::new(targets, 0);
-    let preflight = Preflight::new(options, &mut client, file).await?;
+    let mut preflight = Preflight::new(options, &mut client, file).await?;
     let (mut notes, mut faults, mut bad_rows) = (Notes::default(), Faults::default(), HashSet::new());
-    let mut has_good_rows = false;
+    let (mut has_good_rows, mut similar_ids) = (false, Faults::default());
     for row in file.rows()? {
         let row = row?;
         let mut missing_location = preflight.missing_location(&row);
@@ -46,14 +49,18 @@ pub async fn check(
         {
             missing_location = None;
         }
+        let misspelt_id = preflight.misspelt_id(&mut client, &row).await?;
         let found = [
-            preflight.changed_id(&row).or_else(|| preflight.misspelling(&row)),
+            preflight.changed_id(&row).or(misspelt_id).or_else(|| preflight.misspelt_location(&row)),
             preflight.missing_currency(&row),
             missing_location,
         ];
         if found.iter().all(Option::is_none) {
             has_good_rows = true;
             preflight.warnings(&row).for_each(|warning| notes.warn(warning, row.number));
+            if let Some(warning) = preflight.similar_id(&row) {
+                similar_ids.push(warning);
+            }
         }
         for why in found.into_iter().flatten() {
             let fault = Fault::in_row(row.number, format!("{} {} {why}", import.kind.noun(), quote(&row.id)));
@@ -69,8 +76,17 @@ pub async fn check(
         return Ok(Some(Rejection { faults, has_good_rows }));
     }
     notes.lines(options).iter().for_each(|line| say(line));
+    warn_of_similar_ids(&similar_ids);
     file.skip(bad_rows);
     Ok(None)
+}
+
+fn warn_of_similar_ids(warnings: &Faults) {
+    warnings.first().iter().for_each(|warning| say(&warning.to_string()));
+    let unlisted = warnings.count() - warnings.first().len() as u64;
+    if unlisted > 0 {
+        say(&format!("and {} with a new id that exists in another spelling", counted(unlisted, "more row")));
+    }
 }
 
 /// The checks of a row. Each refusal is the rest of a sentence that begins with the row's item or customer.
@@ -84,6 +100,8 @@ struct Preflight<'a> {
     shop_names_currencies: bool,
     /// Likewise, whether the items have named locations, and no other units.
     shop_names_locations: bool,
+    /// Whether the shop has two ids that differ only in letter case. `None` until a row depends on the answer.
+    shop_has_case_pair: Option<bool>,
 }
 
 impl<'a> Preflight<'a> {
@@ -94,7 +112,7 @@ impl<'a> Preflight<'a> {
     ) -> anyhow::Result<Self> {
         let sample = client.page(Kind::Items, None).await?.accounts;
         let items = || sample.iter().map(|(_, item)| item);
-        let mut index = FileIndex::new(file.rows()?)?;
+        let mut index = FileIndex::new(file.kind(), file.rows()?)?;
         file.find_alternative_ids(|row, id| index.add_alternative_id(row, id))?;
         Ok(Self {
             options,
@@ -106,6 +124,7 @@ impl<'a> Preflight<'a> {
                 && items().any(|it| !it.amounts.is_empty()),
             shop_names_locations: items().all(|it| it.on_hand == 0)
                 && items().any(|it| !it.locations.is_empty()),
+            shop_has_case_pair: None,
         })
     }
 
@@ -121,21 +140,47 @@ impl<'a> Preflight<'a> {
         ))
     }
 
-    fn misspelling(&self, row: &Row) -> Option<String> {
+    /// Refuses a new id that exists in another spelling, if the file gives the new id units or money. All rows of that id are
+    /// refused. Otherwise `--skip-bad-rows` would create the account, and the next run would fill it.
+    async fn misspelt_id(&mut self, client: &mut Client, row: &Row) -> anyhow::Result<Option<String>> {
+        if self.options.allow_similar_ids || !self.file.adds_units_or_money(&row.id) {
+            return Ok(None);
+        }
+        let differs_in_case = |id: &&String| differ_only_in_case(id, &row.id);
+        // An id that differs in more than its case comes first, since no case pair excuses it.
+        let Some(meant) = self.catalog.similar_ids(&row.id).iter().min_by_key(differs_in_case) else {
+            return Ok(None);
+        };
+        let why = format!(
+            "does not exist, but {} does; correct the id, or give --allow-similar-ids if the {} is new",
+            quote(meant),
+            self.header.kind.noun()
+        );
+        let is_excused = differs_in_case(&meant) && self.has_case_pair(client).await?;
+        Ok((!is_excused).then_some(why))
+    }
+
+    /// Whether the file or the shop has two ids that differ only in letter case.
+    async fn has_case_pair(&mut self, client: &mut Client) -> anyhow::Result<bool> {
+        if !self.file.has_case_pair && self.shop_has_case_pair.is_none() {
+            self.shop_has_case_pair = Some(catalog::has_case_pair(client, self.header.kind).await?);
+        }
+        Ok(self.file.has_case_pair || self.shop_has_case_pair == Some(true))
+    }
+
+    /// The warning about a new id that exists in another spelling, and is not refused.
+    fn similar_id(&self, row: &Row) -> Option<Fault> {
+        let similar =
+            self.catalog.similar_ids(&row.id).first().filter(|_| !self.options.allow_similar_ids)?;
+        let (noun, id, similar) = (self.header.kind.noun(), quote(&row.id), quote(similar));
+        Some(Fault::in_row(row.number, format!("{id} is taken as a new {noun}, although {similar} exists")))
+    }
+
+    fn misspelt_location(&self, row: &Row) -> Option<String> {
         if self.options.allow_similar_ids {
             return None;
         }
-        let account = self.catalog.account(&row.id);
-        if account.is_none()
-            && let Some(similar) = self.catalog.similar_id(&row.id)
-        {
-            return Some(format!(
-                "does not exist, but {} does; correct the id, or give --allow-similar-ids if the {} is new",
-                quote(similar),
-                self.header.kind.noun()
-            ));
-        }
-        let locations = account.map_or(&[][..], |(item, _)| &item.locations);
+        let locations = self.catalog.account(&row.id).map_or(&[][..], |(item, _)| &item.locations);
         let location = row.location.as_ref().filter(|it| !locations.contains(it))?;
         let omitted = || self.file.omitted(&row.id, locations);
         // An export has all locations of an item. If one is gone and another is new, a spreadsheet may have changed the
@@ -200,6 +245,8 @@ impl<'a> Preflight<'a> {
             let adds_currency = row.currency.is_some_and(|it| !scopes.currencies.contains(&it.to_string()));
             (!is_item && has_money && adds_currency && scopes.has_unnamed_amount)
                 .then_some(Warning::SecondBalance)
+        } else if self.header.is_export() && self.catalog.has_amount(row) {
+            None
         } else if scopes.currencies.is_empty() {
             (has_money && self.shop_names_currencies).then_some(Warning::UnusedCurrency)
         } else {
@@ -207,7 +254,8 @@ impl<'a> Preflight<'a> {
         };
         // An export of items has a count of 0 for each item whose units are at named locations.
         let is_exported_zero = row.stock == Some(0) && self.header.id_check.is_some();
-        let count = if !self.lacks_location(row) || is_exported_zero {
+        let is_unedited = self.header.is_export() && self.catalog.has_count(row);
+        let count = if !self.lacks_location(row) || is_exported_zero || is_unedited {
             None
         } else if scopes.locations.is_empty() {
             (row.stock > Some(0) && self.shop_names_locations).then_some(Warning::UnusedLocation)

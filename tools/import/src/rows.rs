@@ -269,8 +269,13 @@ impl<'a> RowReader<'a> {
                 Ok(None)
             }
             (Ok(id), Ok(amount), Ok(stock), Ok(version), Ok(name)) => {
-                if self.header.amount.is_some() && amount.is_none() && stock.is_some() {
+                let lacks_amount = self.header.amount.is_some() && amount.is_none();
+                if lacks_amount && stock.is_some() && self.has_price(record) != Some(false) {
                     remarks.notes.push(Note::OnlyCounted);
+                }
+                let is_exported = self.header.id_check.as_ref().is_some_and(|it| !it.is_empty(record));
+                if self.header.kind == Kind::Customers && is_exported && lacks_amount {
+                    remarks.notes.push(Note::EmptiedBalance);
                 }
                 let columns = &self.header.scope;
                 if columns.currency.is_some() && amount.is_some() && currency.is_none() {

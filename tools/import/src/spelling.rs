@@ -3,8 +3,10 @@
 
 use encoding_rs::WINDOWS_1252;
 use kassa_contract::money::Money;
+use std::collections::HashMap;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::compose;
+use xxhash_rust::xxh3::xxh3_64;
 
 const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "grand total", "sum", "summe", "gesamt", "totaal", "totale"];
@@ -57,6 +59,31 @@ pub fn fold(id: &str) -> String {
         folded.push_str(word);
     }
     folded
+}
+
+pub fn differ_only_in_case(a: &str, b: &str) -> bool {
+    a != b && lowercase(a) == lowercase(b)
+}
+
+/// Unlike [`str::to_lowercase`], maps a letter alike wherever it stands, as [`fold`] does.
+fn lowercase(id: &str) -> String {
+    if id.is_ascii() { id.to_ascii_lowercase() } else { id.chars().flat_map(char::to_lowercase).collect() }
+}
+
+/// Looks for a *case pair*: two ids that differ only in letter case, such as `85123A` and `85123a`. A shop that has one such
+/// pair tells its ids apart by their case.
+#[derive(Default)]
+pub struct CasePairFinder {
+    /// The hash of each id's first spelling, by the hash of the id in lower case.
+    spellings: HashMap<u64, u64>,
+}
+
+impl CasePairFinder {
+    /// Records an id, and returns whether it makes a pair with an earlier one.
+    pub fn completes_pair(&mut self, id: &str) -> bool {
+        let spelling = xxh3_64(id.as_bytes());
+        *self.spellings.entry(xxh3_64(lowercase(id).as_bytes())).or_insert(spelling) != spelling
+    }
 }
 
 /// Returns a message if a valid id looks like something else, such as a row of totals or a comment.

@@ -19,7 +19,7 @@ impl Shop {
     }
 
     #[track_caller]
-    fn refuses(&self, name: &str, file: &str, message: &str) {
+    pub(super) fn refuses(&self, name: &str, file: &str, message: &str) {
         let said = self.import(name, file, 1, "");
         assert!(said.contains(message) && said.contains("nothing was imported"), "{said}");
     }
@@ -152,7 +152,7 @@ fn a_location_in_another_spelling_is_not_added() {
 #[test]
 fn an_id_in_another_spelling_opens_no_second_account() {
     let shop = Shop::start();
-    let items = |ids: &str| format!("sku,price\n{},1\n", ids.replace('|', ",1\n"));
+    let items = |ids: &str| format!("sku,price,stock\n{},1,1\n", ids.replace('|', ",1,1\n"));
     shop.import("a", &items("0042|1E5|+49|MUG-1|Café|tea pot|1-11|B"), 0, "imported 8 items (8 new)");
     let similar = items("42|100000|49|mug1|CAFE|tea_pot");
     shop.refuses("b", &similar, "has 6 faults");
@@ -160,7 +160,7 @@ fn an_id_in_another_spelling_opens_no_second_account() {
     shop.import("b", &items("420|MUG-2|11-1|111|B-"), 0, "imported 5 items (5 new)");
     shop.warns("b", &items("B|b"), "another row has in another spelling (row 3)");
     // The confirmation leaves the repair of other ids on.
-    let untidy = format!("{similar} MUG-2 ,1\nCafe\u{301},1\n");
+    let untidy = format!("{similar} MUG-2 ,1,1\nCafe\u{301},1,1\n");
     shop.refuses("b --verbatim-ids", &untidy, "but \"MUG-2\" does");
     shop.import("b --allow-similar-ids", &untidy, 0, "imported 8 items (6 new)");
     shop.import("b", &similar, 0, "imported 6 items (0 new)");
@@ -169,4 +169,46 @@ fn an_id_in_another_spelling_opens_no_second_account() {
     let file = customers(1001);
     shop.import("a", &file, 0, "imported 1001 customers (1001 new)");
     shop.refuses("b", &file.to_uppercase(), "has 1001 faults");
+}
+
+#[test]
+fn a_similar_id_without_units_or_money_gets_only_a_warning() {
+    let shop = Shop::start();
+    shop.import("monday", "sku,price\n85123A,2.55\n0042,1\nMUG-1,1\n", 0, "imported 3 items (3 new)");
+    let said = shop.import("tuesday", "sku,price\n85123a,6.77\n", 0, "imported 1 item (1 new)");
+    assert!(said.contains(r#"row 2: "85123a" is taken as a new item, although "85123A" exists"#), "{said}");
+    assert_eq!([shop.item("85123A"), shop.item("85123a")], [["2.55", "0"], ["6.77", "0"]]);
+    shop.warns("zero", "sku,price,stock\n42,1,0\n", "although \"0042\" exists");
+
+    // A row without units must not open the item that the id's other row would fill.
+    let file = "sku,price,stock,location\nmug1,1,0,berlin\nmug1,1,5,leeds\nCUP,1,1,leeds\n";
+    shop.import("both --skip-bad-rows", file, 1, "imported 1 item (1 new); 2 bad rows skipped");
+    shop.refuses("place", "sku,price,stock,location\nmug1,1,0,Leeds\n", "which may mean \"leeds\"");
+
+    let file = customers(52);
+    shop.import("a", &file, 0, "imported 52 customers (52 new)");
+    shop.refuses("b", "customer,balance\nC0,0.01\n", "but \"c0\" does");
+    let without_money = file.to_uppercase().replace(",5\n", ",0\n");
+    let said = shop.import("b", &without_money, 0, "imported 52 customers (52 new)");
+    assert!(said.contains("although \"c49\" exists") && said.contains("and 2 more rows"), "{said}");
+}
+
+#[test]
+fn another_letter_case_gets_only_a_warning_where_ids_are_told_apart_by_their_case() {
+    let shop = Shop::start();
+    let items = |ids: &str| format!("sku,price,stock\n{},1,5\n", ids.replace('|', ",1,5\n"));
+    shop.import("a", &items("85123A|84997B|MUG-1|MUG 2|mug2"), 0, "imported 5 items (5 new)");
+    shop.refuses("b", &items("85123a"), "but \"85123A\" does");
+    shop.refuses("b", &items("85123a|CUP-1|cup1"), "but \"85123A\" does");
+    shop.warns("b", &items("85123a|47566B|47566b"), "although \"85123A\" exists");
+    shop.warns("c", &items("84997b"), "although \"84997B\" exists");
+    assert_eq!(shop.item("84997b"), ["1", "5"]);
+    shop.refuses("d", &items("mug1"), "but \"MUG-1\" does");
+    shop.refuses("d", &items("MUG2"), "but \"MUG 2\" does");
+
+    // The items' pairs say nothing about customers. The customers' pair is among more than one page of them.
+    shop.import("a", &customers(1001), 0, "imported 1001 customers (1001 new)");
+    shop.refuses("b", "customer,balance\nC1,5\n", "but \"c1\" does");
+    shop.put("customers/C999", "{}");
+    shop.warns("b", "customer,balance\nC1,5\n", "although \"c1\" exists");
 }

@@ -15,8 +15,9 @@ import { ID_OF_ROW } from "./shapes.js";
 
 const PURCHASE = /^\/v1\/customers\/([^/?]+)\/orders\/([^/?]+)$/;
 const LOOKUP = /^\/v1\/items\/([^/?]+)$/;
-/** kassa refuses an id such as `a/../b` in a path, but a list would only leave that id out. */
-const DOT_SEGMENT = /(\/|%2F)\.\.?(\/|%2F|$)/i;
+const ID_BYTES_MAX = 128;
+/** A control character, or `.` or `..` between slashes. */
+const NOT_IN_ID = /\p{Cc}|(^|\/)\.\.?(\/|$)/u;
 
 interface Waiter {
   call: Call;
@@ -33,13 +34,12 @@ export class Merger {
 
   /** Returns the call's result, or nothing if the call must go by itself. */
   add(call: Call): Promise<object> | undefined {
-    if (DOT_SEGMENT.test(call.target)) return undefined;
-    const [, sku] = (call.method === "GET" && LOOKUP.exec(call.target)) || [];
-    if (sku) return this.#wait(call, (waiter) => this.#lookups.push({ ...waiter, sku: decodeURIComponent(sku) }));
+    const [sku] = call.method === "GET" ? idsIn(call.target, LOOKUP) : [];
+    if (sku) return this.#wait(call, (waiter) => this.#lookups.push({ ...waiter, sku }));
 
-    const ids = call.method === "PUT" && PURCHASE.exec(call.target);
-    if (!ids || !call.body?.startsWith('{"')) return undefined;
-    const name = { customer: decodeURIComponent(ids[1]!), id: decodeURIComponent(ids[2]!) };
+    const [customer, id] = call.method === "PUT" ? idsIn(call.target, PURCHASE) : [];
+    if (!id || !call.body?.startsWith('{"')) return undefined;
+    const name = { customer, id };
     const orderId = idOfOrder(name);
     // kassa refuses a whole request that has an order twice.
     if (this.#purchases.has(orderId)) return undefined;
@@ -74,6 +74,15 @@ export class Merger {
       );
     }
   }
+}
+
+/** The ids in a path of this pattern, if all are valid. A list would report `a/../b` as unknown, and not as invalid. */
+function idsIn(target: string, pattern: RegExp): string[] {
+  const encoded = pattern.exec(target)?.slice(1) ?? [];
+  const ids = encoded.map(decodeURIComponent);
+  const isValid = (id: string, n: number) =>
+    !NOT_IN_ID.test(id) && encoded[n]!.replace(/%../g, "%").length <= ID_BYTES_MAX;
+  return ids.every(isValid) ? ids : [];
 }
 
 async function sendMerged<W extends Waiter>(

@@ -1,21 +1,18 @@
 // Text from the cluster only ever becomes text nodes. Nothing in the console or the office parses HTML.
 
-export const byId = <E extends HTMLElement = HTMLElement>(id: string) => document.getElementById(id) as E;
+import { plainText, textNodes, textOf } from "./text";
 
-/** Writes out the characters that would break a line or reorder the text around them. */
-const escape = (text: string) =>
-  text.replace(/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+export const byId = <E extends HTMLElement = HTMLElement>(id: string) => document.getElementById(id) as E;
 
 export function make<K extends keyof HTMLElementTagNameMap>(tag: K, className = "", ...children: (Node | string)[]) {
   const element = Object.assign(document.createElement(tag), { className });
-  element.append(...children.map((child) => (typeof child === "string" ? escape(child) : child)));
+  element.append(...children.flatMap((child) => (typeof child === "string" ? textNodes(child) : child)));
   return element;
 }
 
 /** Text that has not changed is left alone, so that it stays selected and screen readers do not repeat it. */
 export function say(element: HTMLElement, text: string) {
-  const shown = escape(text);
-  if (element.textContent !== shown) element.textContent = shown;
+  if (plainText(textOf(element)) !== plainText(text)) element.replaceChildren(...textNodes(text));
 }
 
 export const terms = (pairs: [string, string][]) =>
@@ -37,8 +34,8 @@ export function onSubmit(id: string, act: () => void) {
 
 export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** For kassa's own messages, whose backticks are meant for a terminal. */
-export const sentence = (text: string) => capitalize(text).replaceAll("`", "");
+/** For kassa's own messages, whose backticks are meant for a terminal. A backtick within quotes is part of an id. */
+export const sentence = (text: string) => capitalize(text).replace(/(".*")|`/g, "$1");
 
 export const count = (number: number) => number.toLocaleString("en", { maximumFractionDigits: number < 10 ? 1 : 0 });
 

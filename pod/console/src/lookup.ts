@@ -1,6 +1,7 @@
 // One order, user, item or request.
 
 import { byId, capitalize, count, make, onSubmit, sentence, terms } from "./dom";
+import { isolate } from "./text";
 import { request } from "./server";
 import type { Found, Trace } from "./types";
 
@@ -36,13 +37,18 @@ function fitForm() {
   idInput.placeholder = customerInput.hidden ? "id" : "id or ref";
 }
 
+/** Counts the lookups, so that a slow answer does not replace a later one. */
+let asked = 0;
+
 /** `customer` is empty unless `id` is the shop's own id of an order. */
 async function lookUp(kind: string, id: string, customer: string) {
+  const own = ++asked;
   const query = customer && `?${new URLSearchParams({ customer })}`;
   const parts = await request(`${kind === "request" ? "traces" : `lookup/${kind}`}/${encodeURIComponent(id)}${query}`)
     .then(async (answer) => (kind === "request" ? trace(await answer.json()) : entity(kind, await answer.json())))
     .catch((error: Error) => [make("p", "", error.message)]);
-  byId("found").replaceChildren(make("h3", "", `${sentence(kind)} ${id}`), ...parts);
+  const title = `${sentence(kind)} ${isolate(id)}${customer && ` of customer ${isolate(customer)}`}`;
+  if (own === asked) byId("found").replaceChildren(make("h3", "", title), ...parts);
 }
 
 /** Fills in the form, and shows the order. A cart has no `customer`. */

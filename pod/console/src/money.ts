@@ -1,6 +1,7 @@
 // The ledger: today's sums, the newest events, and an account's statement. Amounts stay text, so that no digit is lost.
 
 import { byId, count, make, onSubmit, say } from "./dom";
+import { isolate } from "./text";
 import { openOrder } from "./lookup";
 import { request } from "./server";
 import type { Entry, Page, Today } from "./types";
@@ -50,18 +51,18 @@ function cells(entry: Entry) {
   return [make("td", "", entry.kind), make("td", "amount", ...change(entry)), make("td", "amount", ...balance)];
 }
 
-const link = (text: string, onclick: () => void) => Object.assign(make("button", "link", text), { onclick });
+const link = (text: string, onclick: () => void) => Object.assign(make("button", "link", isolate(text)), { onclick });
 
 function eventRow(entry: Entry) {
   const { account, time } = entry;
-  const name = account ? link(account.id, () => openStatement(account.type, account.id)) : entry.reason ?? "";
+  const name = account ? link(account.id, () => openStatement(account.type, account.id)) : isolate(entry.reason ?? "");
   return make("tr", "", make("td", "", time.slice(11, 23)), make("td", "id", name), ...cells(entry));
 }
 
 function statementRow(entry: Entry) {
   const { order, cart, time } = entry;
   const id = order?.id ?? cart;
-  const cause = id ? link(id, () => openOrder(id, order?.customer)) : entry.reason ?? "";
+  const cause = id ? link(id, () => openOrder(id, order?.customer)) : isolate(entry.reason ?? "");
   return make("tr", "", make("td", "", time.slice(0, 23).replace("T", " ")), make("td", "id", cause), ...cells(entry));
 }
 
@@ -111,13 +112,14 @@ async function showStatement(type: string, id: string, from: string | null) {
   const path = `v1/${route}limit=${STATEMENT_PAGE}${from ? `&cursor=${from}` : ""}`;
   const page = await get<Page<Entry>>(path).catch((error: Error) => error);
   if (own !== asked) return;
+  const account = `${type} ${isolate(id)}`;
   if (!from) rows.replaceChildren();
   if (page instanceof Error) {
-    say(byId("statement-note"), `${page.message}.`);
+    say(byId("statement-note"), `The ${account} could not be read. ${page.message}.`);
   } else {
     rows.append(...page.data.map(statementRow));
-    const shown = rows.children.length ? `The ${type} ${id}, newest first.` : `The ${type} ${id} has not changed since the ledger began.`;
-    const trimmed = rows.children.length ? `${shown} Older entries are trimmed.` : `All entries of the ${type} ${id} are trimmed.`;
+    const shown = rows.children.length ? `The ${account}, newest first.` : `The ${account} has not changed since the ledger began.`;
+    const trimmed = rows.children.length ? `${shown} Older entries are trimmed.` : `All entries of the ${account} are trimmed.`;
     say(byId("statement-note"), page.truncated ? trimmed : shown);
     older.onclick = () => showStatement(type, id, page.cursor);
   }

@@ -1,6 +1,7 @@
 // A card for each zone. Cards are changed in place, so that the keyboard's focus stays.
 
 import { byId, make, say } from "./dom";
+import { plainText } from "./text";
 import { post } from "./server";
 import type { Overview, Pod, Trial } from "./types";
 
@@ -14,7 +15,7 @@ function health(pods: Pod[], isCritical: boolean): [tone: string, state: string]
 function card(zone: string) {
   const [badge, members, kill] = [make("span"), make("p", "muted"), make("button", "", "Kill zone", make("span", "unseen", ` ${zone}`))];
   const element = make("article", "", make("div", "row", make("h3", "", `Zone ${zone}`, " ", badge), kill), members);
-  element.ariaLabel = `Zone ${zone}`;
+  element.ariaLabel = plainText(`Zone ${zone}`);
 
   function show(pods: Pod[], isCritical: boolean, trial: Trial | null) {
     const [tone, state] = health(pods, isCritical);

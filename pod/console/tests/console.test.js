@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, before, test } from "node:test";
+import { holdBack, isDrawnInOrder } from "./page.js";
 import { looksRight, openShop, podIs, press, shows } from "./shop.js";
 
-const PORT = 9300;
+const PORT = Number(process.env.PORT ?? 9300);
 let shop, page;
 
 before(async () => {
@@ -148,6 +149,32 @@ test("a card order shows its total, a small debit its sign, and an order of /v1 
   assert.match(await lookUp("order", "1001", customer), order);
   assert.match(await lookUp("order", "1002"), /name its customer too/);
   await lookUp("order", ref);
+});
+
+test("right-to-left ids keep their quantities in kassa's own sentences", async () => {
+  const send = async (method, path, body) => (await fetch(`http://127.0.0.1:${PORT}/${path}`, { method, body })).json();
+  const { order_id } = await send("POST", "orders/create/anybody");
+  for (const [sku, units] of [["ספל", 7], ["צלחת", 5]]) {
+    await send("PUT", `v1/items/${sku}`, '{"price": "1"}');
+    await send("POST", `orders/addItem/${order_id}/${sku}/${units}`);
+  }
+  await lookUp("order", order_id);
+  await isDrawnInOrder(page.locator("#found dd", { hasText: "×" }));
+});
+
+test("a slow lookup does not replace a later one", async () => {
+  const release = await holdBack(page, "**/lookup/user/slow");
+  await page.getByLabel("Kind").selectOption("user");
+  await page.getByLabel("Id", { exact: true }).fill("slow");
+  await press(page, "Look up");
+  await lookUp("user", "fast");
+  const answered = page.waitForEvent("requestfinished", (request) => request.url().endsWith("/slow"));
+  release();
+  await answered;
+  // The page has read the slow answer by the time that it has read another.
+  await page.evaluate(async () => (await fetch("ledger/today")).json());
+  assert.equal(await page.locator("#found h3").first().textContent(), "User fast");
+  await page.unrouteAll();
 });
 
 test("it is accessible in light and dark, narrow and wide", async () => {

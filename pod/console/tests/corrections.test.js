@@ -62,13 +62,13 @@ test("a chargeback is recorded with nothing for the shop to pay, and later refun
   await open(order);
   await prepare("Record chargeback", { Amount: "51" }, "Record a chargeback");
   await shows(page, "dialog .bad", "up to €50.00");
-  await review({ Amount: "20", "Provider's reference": "dp_1" });
+  await review({ Amount: "20", disputed: true, postage: true, "Provider's reference": "dp_1" });
   await warns("stays on the list to pack");
   await confirm();
   const { refunds } = await v1(order);
   assert.deepEqual(refunds.map((it) => [it.settled_amount, it.external_amount, it.tax, it.reference]), [["20", "0", "2.93", "dp_1"]]);
   await shows(page, ".history", /Already given back by the provider.*dp_1/);
-  await prepare("Record chargeback", { Amount: "20" }, "?");
+  await prepare("Record chargeback", { Amount: "20", Tax: "0" }, "?");
   await warns("Check that this is not the same money.");
   await open(order);
   await prepare("Cancel", {}, "refund €55.00?");
@@ -96,6 +96,71 @@ test("a shipment of the wrong order is voided, and a tracking number comes late"
   await shows(page, "#view tr", /^Shipment voided.*\+620$/);
 });
 
+test("an order shows that voided money may be owed, until that money is refunded again", async () => {
+  const { order, customer } = await sell("owed");
+  const texts = (selector) => page.locator(`#view ${selector}`).allTextContents();
+  await v1(`${order}/shipments/all`, {});
+  await v1(`${order}/refunds/return`, { lines: units(1), reason: "too small" });
+  await v1(`${order}/refunds/before`, { amount: "11.68", reason: "late" });
+  await v1(`${order}/refunds/return/void`, { reason: "the card is closed" }, "POST");
+  await v1(`${order}/refunds/after`, { amount: "20", reason: "goodwill" });
+  for (const path of [customer, order]) {
+    await open(path);
+    assert.deepEqual([await texts(".badge"), await texts(".badge.good")], [["Shipped", "Partly refunded", "Money may be owed"], []]);
+  }
+  assert.deepEqual(await texts("td small"), ["6 shipped, 1 returned (refund voided)", ""]);
+  await shows(page, "#view .warn.note", "€11.68 may be owed");
+  await looksRight(page, "office-owed");
+
+  await act("Refund again", {}, "Refund €11.68?");
+  await v1(`${order}/refunds/${(await v1(order)).refunds.at(-1).id}/void`, { reason: "closed again" }, "POST");
+  await open(order);
+  await shows(page, "#view .warn.note", "€11.68 may be owed");
+  await v1(`${order}/refunds/credit`, { amount: "11.68", to: "wallet", reason: "store credit" });
+  await open(order);
+  assert.deepEqual([await texts(".warn"), await texts(".badge.good"), await texts("td small")], [[], ["Shipped"], ["6 shipped, 1 refunded", ""]]);
+});
+
+test("an amount alone needs its lines or its tax if the order has several tax rates", async () => {
+  const line = (sku, unit_price, tax) => ({ sku, quantity: 1, unit_price, tax, stock: false });
+  const buy = (name, ...lines) => sell(name, { lines, discount: "0", tax_included: true, ship: false });
+  const { order } = await buy("rates", line("book", "100", "0"), line("coat", "119", "19"));
+  await open(order);
+  for (const [action, Amount, answer] of [["Record chargeback", "100", { book: true }], ["Refund", "11.90", { coat: true }], ["Refund", "10", { Tax: "1" }]]) {
+    await prepare(action, { Amount }, /./);
+    assert.match(await page.locator("dialog").innerText(), /Choose the lines that the amount is for, or enter its tax/);
+    if (answer.book) await looksRight(page, "office-tax-rates");
+    await review(answer);
+    await confirm();
+  }
+  await act("Record chargeback", { Amount: "97.10" }, "€97.10?");
+  assert.deepEqual((await v1(order)).refunds.map(({ tax, lines }) => [tax, lines]), [["0", []], ["1.9", []], ["1", []], ["16.1", []]]);
+
+  // These taxes differ from 19% only by their rounding.
+  await open((await buy("rate", line("pin", "0.99", "0.16"), line("coat", "119", "19"), line("gift", "0", "0"))).order);
+  await prepare("Record chargeback", { Amount: "11.90" }, "€11.90?");
+  await shows(page, ".effects", "includes €1.90 of tax");
+});
+
+test("an empty tracking number is never sent, and can be replaced from level 5 on", async () => {
+  const { order } = await sell("empty");
+  await v1(`${order}/shipments/part`, { lines: units(1), reference: "" });
+  await open(order);
+  await act("Ship", { Tracking: "  " }, "?");
+  assert.equal((await v1(order)).shipments[1].reference, null);
+  await v1(`${order}/shipments/${(await v1(order)).shipments[1].id}/reference`, { reference: "DHL-4" });
+
+  // Below level 5, kassa shows the empty number, and refuses another.
+  await page.route("**/office/settings", (route) => route.fulfill({ json: { level: 4, links: {} } }));
+  await page.reload();
+  await offers(["Void shipment", "Void shipment"]);
+  await page.unroute("**/office/settings");
+  await open(order);
+  await offers(["Add tracking number", "Void shipment", "Void shipment"]);
+  await act("Add tracking number", { Tracking: "DHL-5" }, "?");
+  assert.deepEqual((await v1(order)).shipments.map((it) => it.reference), ["DHL-5", "DHL-4"]);
+});
+
 test("a statement says who put money into a wallet", async () => {
   const { customer } = await sell("lucky");
   await open(customer);
@@ -105,7 +170,7 @@ test("a statement says who put money into a wallet", async () => {
 
 test("a shipment, a refund or a void that a cancellation overtakes on its way is refused", async () => {
   const reason = { Reason: "a mistake" };
-  for (const [action, fields] of [["Ship", { Units: "1" }], ["Refund", { Amount: "1" }], ["Void shipment", reason], ["Void refund", reason]]) {
+  for (const [action, fields] of [["Ship", { Units: "1" }], ["Refund", { Amount: "1", Tax: "0" }], ["Void shipment", reason], ["Void refund", reason]]) {
     const { order } = await sell(action);
     await v1(`${order}/shipments/first`, { lines: units(1) });
     const { version } = await v1(`${order}/refunds/first`, { amount: "1", reason: "late" });

@@ -19,7 +19,7 @@ export function useOffice(rights, settings = {}) {
     shop = await openShop(PORT, rights, { KASSA_CLUSTER_SHARDS: "3", ...settings });
     page = await shop.visit(OFFICE, SHOP, { timezoneId: ZONE });
     await signIn(page, shop.tokens[rights[0]]);
-    await shows(page, "h1", "Today");
+    await page.locator("#sign-out").waitFor();
   });
   after(() => shop.close());
   beforeEach(() => page.setViewportSize({ width: 1280, height: 900 }));
@@ -37,7 +37,7 @@ export async function v1(path, body, method = body ? "PUT" : "GET") {
   }
 }
 
-/** Creates an item with 20 units, and an order of 6 with postage. Item, customer and order are all called `name`. */
+/** Creates an item with 20 units, and an order of 6 with untaxed postage. Item, customer and order are all called `name`. */
 export async function sell(name, terms = { reference: `pi_${name}` }) {
   const id = encodeURIComponent(name);
   await v1(`items/${id}`, { prices: { EUR: "10", USD: "11", JPY: "1500", IQD: "13000" }, locations: ["Leeds"] });
@@ -66,7 +66,7 @@ export async function open(path, tab = page) {
 export async function review(fields) {
   for (const [label, value] of Object.entries(fields)) {
     const control = page.locator("dialog").getByLabel(new RegExp(`^${label}`));
-    await (Array.isArray(value) ? control.selectOption(value) : value === false ? control.uncheck() : control.fill(value));
+    await (Array.isArray(value) ? control.selectOption(value) : typeof value === "boolean" ? control.setChecked(value) : control.fill(value));
   }
   await press(page, "Review");
 }

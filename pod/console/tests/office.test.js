@@ -6,6 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import {
   act, confirm, hasNoWarning, loseAnswers, OFFICE, open, page, PORT, prepare, recorded, review, sell, SHOP, shop, signIn, useOffice, v1, warns, ZONE,
 } from "./office.js";
+import { holdBack, isDrawnInOrder } from "./page.js";
 import { looksRight, press, shows } from "./shop.js";
 
 useOffice(["shop", "view", "operate"]);
@@ -192,7 +193,7 @@ test("the office warns of a refunded gift card, an earlier reduction, and the re
 test("a write whose answer is lost has one effect after a reload", async () => {
   const { order } = await sell("reload");
   await open(order);
-  await prepare("Refund", { Amount: "5" }, "Refund €5.00?");
+  await prepare("Refund", { Amount: "5", Tax: "0" }, "Refund €5.00?");
   await shows(page, ".effects", "The office only records the refund. The shop's program pays €5.00 to the card.");
   let isReloaded = false;
   await loseAnswers(() => !isReloaded);
@@ -225,7 +226,7 @@ test("a repeat of a refund that never arrived asks the user if the order has cha
   for (const [choice, refunded] of [["Discard", "5"], ["Send anyway", "10"]]) {
     const { order } = await sell(choice);
     await open(order);
-    await prepare("Refund", { Amount: "5" }, "Refund €5.00?");
+    await prepare("Refund", { Amount: "5", Tax: "0" }, "Refund €5.00?");
     let attempts = 0;
     await page.route("**/refunds/*", (route) => route.fulfill({ status: attempts++ ? 403 : 504, body: "from a proxy" }));
     await press(page, "Confirm");
@@ -383,6 +384,68 @@ test("hostile text stays text, and each view passes axe on a desk and on a phone
   await press(page, "Confirm");
   await shows(page, ".badges", "CancelledRefunded");
   assert.match((await fetch(OFFICE)).headers.get("Content-Security-Policy"), /^default-src 'none'; script-src 'self';/);
+});
+
+test("right-to-left names keep their quantities, and their own digits", async () => {
+  const [cup, plate] = ["ספל", "צלחת"];
+  for (const [sku, name] of [["801", cup], ["802", plate]]) {
+    await v1(`items/${sku}`, { prices: { EUR: "10" }, name });
+    await v1(`items/${sku}/adjustments/first`, { delta: 20, reason: "new" });
+  }
+  const { ref, order } = await sell("הזמנה", { lines: [{ sku: "801", quantity: 9 }, { sku: "802", quantity: 9 }] });
+  await open(order);
+  await v1(`${order}/refunds/support`, { lines: [{ line: 0, quantity: 7 }, { line: 1, quantity: 5 }], unshipped: true, reason: "support" });
+  await press(page, "Ship");
+  await isDrawnInOrder(page.locator("dialog .warn", { hasText: `Cancelled: 7 × ${cup} (801), 5 × ${plate} (802).` }));
+  await looksRight(page, "office-right-to-left");
+  assert.equal(await page.locator(".picker input").first().getAttribute("aria-label"), `Units of \u2068${cup}\u2069 (801)`);
+  await review({});
+  await isDrawnInOrder(page.locator(".effects li").first());
+  await open(`slips/${ref}`);
+  assert.equal(await page.title(), "Packing slip for order \u2068הזמנה\u2069 · kassa office");
+
+  // Half of a pair of isolates must not end the office's own.
+  await v1("items/801", { name: `${cup}\u2069 300 ml`, locations: ["חיפה 2"] });
+  await open("items/801");
+  assert.deepEqual(await page.locator("h1 bdi").allTextContents(), [`${cup}\\u2069 300 ml`]);
+  await prepare("Receive", null, "Receive");
+  assert.deepEqual(await page.locator("dialog option").allTextContents(), ["Main stock", "\u2068חיפה 2\u2069"]);
+});
+
+test("a message that comes after the user has gone on names its order, item or customer", async () => {
+  const [other, { order, item, customer }] = [await sell("other"), await sell("left")];
+  for (const [path, action, fields, notice] of [
+    [order, "Ship", {}, "Order left of customer left: Shipped 6 units."],
+    [item, "Receive", { Units: "2" }, "Item left: Received 2 units."],
+    [customer, "Adjust wallet", { Amount: "5", Reason: "gift" }, "Customer left: Added €5.00 to the wallet."],
+  ]) {
+    await open(path);
+    await prepare(action, fields, "?");
+    const release = await holdBack(page, `**/${path}/*/office-*`);
+    await press(page, "Confirm");
+    await open(other.order);
+    release();
+    await recorded();
+    assert.equal(await page.locator("#notice").evaluate((element) => element.firstChild.textContent), notice);
+  }
+
+  await open(item);
+  await prepare("Receive", { Units: "1" }, "?");
+  let attempts = 0;
+  await page.route("**/adjustments/*", (route) => route.fulfill({ status: attempts++ ? 403 : 504, body: "from a proxy" }));
+  await press(page, "Confirm");
+  await shows(page, "dialog", "may or may not be recorded");
+  await page.unrouteAll();
+  await open(other.order);
+  await shows(page, "#unfinished", "Item left: Your last change");
+  await press(page, "Ship");
+  await shows(page, "dialog hgroup", /^Item left/);
+  await press(page, "Try again");
+  await recorded();
+
+  // An id differs from another by its backtick.
+  await open("items/le%60ft");
+  await shows(page, ".empty", '"le`ft"');
 });
 
 test("a token with the right view only looks, and no token is in a cookie", async () => {

@@ -38,6 +38,7 @@ async function enter(order, { lines, amount = "", tax = "", unshipped }) {
   }
   await page.getByLabel(/^Amount/).fill(amount);
   await page.getByLabel(/^Tax/).fill(tax);
+  if (await page.getByRole("button", { name: "The whole order" }).isVisible()) await press(page, "The whole order");
   await press(page, "Review");
   const shown = (await page.locator("dialog").textContent()).match(/([\d.]+)\?.*includes \D*([\d.]+) of tax/);
   await press(page, "Confirm");
@@ -67,10 +68,10 @@ test("at level 3, parcels are packed newest first, and nothing of level 4 is off
 
 // The office names the tax in its request, so the wrong defaults of level 3 never apply.
 for (const level of [3, 4]) {
-  test(`at level ${level}, the office suggests the tax of each shared case, and kassa records what was shown`, async () => {
+  test(`at level ${level === 3 ? 3 : "4 and above"}, the office suggests the tax of each shared case, and kassa records what was shown`, async () => {
     if (level > 3) shop.run("upgrade", "--yes");
     while ((await clusterLevel()) < level) await pause(20);
-    assert.equal(await clusterLevel(), level);
+    assert.equal((await clusterLevel()) > 3, level > 3);
     for (const [index, { name, order: terms, refunds }] of CASES.entries()) {
       const lines = terms.lines.map((line) => ({ ...line, sku: "taxed" }));
       let order = await v1(`customers/taxed/orders/${level}-${index}`, { ...terms, lines, payment: "external" });

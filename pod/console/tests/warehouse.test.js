@@ -16,6 +16,16 @@ const texts = (selector) => page.locator(`#view ${selector}`).allTextContents();
 
 const place = (id, lines, terms) => v1(`customers/guest/orders/${id}`, { currency: "EUR", lines, payment: "external", ship: true, ...terms });
 
+test("the office opens on the parcels, and Today is one click away", async () => {
+  await loaded();
+  assert.deepEqual(await page.locator("[aria-current]").allTextContents(), ["Orders", "Parcels to pack"]);
+  await link("Today").click();
+  await shows(page, "h1", "Today");
+  await page.reload();
+  await shows(page, "h1", "Today");
+  await shows(page, "[aria-current]", "Today");
+});
+
 test("parcels are listed oldest first, and Ship leads on to the next, and to a skipped one last", async () => {
   for (const name of ["first", "second", "third"]) await sell(name);
   await v1("items/second", { name: "Red mug" });
@@ -33,6 +43,52 @@ test("parcels are listed oldest first, and Ship leads on to the next, and to a s
   await shows(page, ".empty", "Nothing to pack");
 });
 
+test("two packers with different shares never get the same parcel, and leave none", async () => {
+  const all = Array.from({ length: 8 }, (_, n) => `shared-${n}`);
+  await v1("items/shared", { prices: { EUR: "1" } });
+  await v1("items/shared/adjustments/first", { delta: 99, reason: "new" });
+  for (const id of all) await place(id, [{ sku: "shared", quantity: 1 }]);
+  const take = async (packer, packers) => {
+    await open("orders?show=pack");
+    assert.equal(await page.getByLabel("of how many packers").count(), 1);
+    await page.getByLabel("of how many packers").fill(packers);
+    await page.getByLabel("Packer", { exact: true }).fill(packer);
+    await press(page, "Set");
+    await page.reload();
+    await loaded();
+    return texts("td:first-child");
+  };
+  const shares = [await take("2", "2"), await take("1", "2")];
+  await looksRight(page, "office-share");
+  assert.deepEqual(shares.flat().sort(), all);
+  assert.ok(shares.every((share) => share.length > 0));
+
+  await link(shares[1][0]).click();
+  for (const id of shares[1]) {
+    await shows(page, "h1", `Order ${id}`);
+    await act("Ship", {}, "Ship 1 unit?");
+    await link("Next parcel").click();
+  }
+  await shows(page, ".empty", "Nothing to pack in your share");
+  assert.deepEqual(await take("1", "1"), shares[0]);
+});
+
+test("a printed slip warns of a full refund, and names no amount", async () => {
+  const { ref, order } = await sell("refunded");
+  const print = async () => {
+    await open(`slips/${ref}`);
+    await page.emulateMedia({ media: "print" });
+    await page.screenshot({ path: "screenshots/office-printed-slip.png" });
+    const printed = await page.locator("body").innerText();
+    await page.emulateMedia({ media: null });
+    return printed;
+  };
+  await v1(`${order}/refunds/part`, { amount: "5", reason: "late" });
+  assert.doesNotMatch(await print(), /€/);
+  await v1(`${order}/refunds/rest`, { amount: "70", reason: "lost patience" });
+  assert.match(await print(), /^[^€]*This order is refunded in full[^€]*$/);
+});
+
 test("a packing slip has the name of every item to pack, and prints without prices or controls", async () => {
   // One request looks up at most 128 names.
   const skus = Array.from({ length: 130 }, (_, n) => `tin-${n}`);
@@ -47,7 +103,7 @@ test("a packing slip has the name of every item to pack, and prints without pric
   await page.emulateMedia({ media: "print" });
   const printed = await page.locator("body").innerText();
   await page.emulateMedia({ media: null });
-  assert.match(printed, /^Packing slip for order long\s+Customer\s+guest[^€]*Order long$/);
+  assert.match(printed, /^Packing slip for order long\s+Customer\s+guest[^€]*Order long of customer guest$/);
 
   await v1(`orders/${ref}/refunds/late`, { lines: [{ line: 0, quantity: 3 }], unshipped: true, reason: "support" });
   await link("Back to the order").click();

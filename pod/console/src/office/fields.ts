@@ -1,6 +1,7 @@
 // Forms and their fields.
 
 import { make } from "../dom";
+import { plainText } from "../text";
 import { type Currency, currencyName } from "./amounts";
 import type { Child } from "./widgets";
 
@@ -24,11 +25,11 @@ export const amountInput = (required: boolean) => input({ inputMode: "decimal", 
 export const noteInput = (required = false) => input({ maxLength: NOTE_BYTES_MAX, ...(required && { required, pattern: ".*\\S.*", title: "Spaces alone are not enough" }) });
 
 export const select = (options: [value: string, text: string][]) =>
-  make("select", "", ...options.map(([value, text]) => Object.assign(make("option", "", text), { value })));
+  make("select", "", ...options.map(([value, text]) => new Option(plainText(text), value)));
 
 export const field = (label: string, control: HTMLElement) => make("label", "field", make("span", "", label), control);
 
-export const checkboxField = (label: string, box: HTMLInputElement) => make("label", "check", box, label);
+export const checkboxField = (label: string, box: HTMLInputElement) => make("label", "check", box, make("span", "", label));
 
 /** A choice among the `known` currencies, the unnamed one, and any other by its code. */
 export function currencyChoice(known: Currency[]) {

@@ -1,6 +1,7 @@
 // The names of items. An order's lines have only SKUs, so a view looks the names up before it shows lines.
 
 import type { Item } from "kassa-client";
+import { isolate } from "../text";
 import { kassa } from "./api";
 import { hasLevel4 } from "./settings";
 
@@ -16,7 +17,7 @@ export async function learnNames(lines: Named[]) {
   for (const { sku, name } of items) names.set(sku, name);
 }
 
-export const nameOf = ({ sku, name = names.get(sku) }: Named) => name;
+export const nameOf = ({ sku, name = names.get(sku) }: Named) => name && isolate(name);
 
 /** Such as "Red mug (MUG-1)", or the SKU alone. */
-export const itemName = (item: Named) => (nameOf(item) ? `${nameOf(item)} (${item.sku})` : item.sku);
+export const itemName = (item: Named) => (nameOf(item) ? `${nameOf(item)} (${isolate(item.sku)})` : isolate(item.sku));

@@ -2,10 +2,11 @@
 
 import { Refused } from "kassa-client";
 import { byId, onSubmit, say } from "../dom";
+import { plainText, textOf } from "../text";
 import { resumeWrite } from "./actions/dialog";
 import { explain, isAboutToken } from "./api";
 import { ZONE } from "./dates";
-import { hasRight, learnRights } from "./rights";
+import { hasRight, isPacker, learnRights } from "./rights";
 import { learnSettings } from "./settings";
 import { currentToken, forgetToken, shareToken } from "./token";
 import { customerView } from "./views/customer";
@@ -18,7 +19,7 @@ import { searchView } from "./views/search";
 import { signInView } from "./views/sign-in";
 import { slipView } from "./views/slip";
 import { todayView } from "./views/today";
-import { empty, failure, go, heading, loading, refresh, signOut } from "./widgets";
+import { address, empty, failure, go, heading, loading, refresh, signOut } from "./widgets";
 
 const view = byId("view");
 const query = byId<HTMLInputElement>("query");
@@ -27,7 +28,7 @@ const query = byId<HTMLInputElement>("query");
 async function load(section: string, encodedId: string, parameters: URLSearchParams): Promise<Node[] | string> {
   await Promise.all([learnRights(), learnSettings()]);
   const [id, text] = [decodeURIComponent(encodedId), parameters.get("q")];
-  if (section === "") return todayView(parameters);
+  if (section === "") return isPacker() && !parameters.size ? address("orders", { show: "pack" }) : todayView(parameters);
   if (section === "orders" && id) return orderView(id);
   if (section === "orders") return text ? searchView(text) : ordersView(parameters);
   if (section === "slips" && id) return slipView(id, parameters.get("shipment"));
@@ -51,20 +52,25 @@ function errorView(error: Error): Node[] {
 async function render() {
   const [, section = "", id = "", search] = location.hash.match(/^#\/?([^/?]*)\/?([^?]*)(.*)/) ?? [];
   const parameters = new URLSearchParams(search);
-  for (const tab of document.querySelectorAll<HTMLAnchorElement>("header nav a")) tab.ariaCurrent = tab.hash === `#/${section}` ? "page" : null;
+  for (const tab of document.querySelectorAll<HTMLAnchorElement>("header nav a")) {
+    tab.ariaCurrent = tab.hash.split("?")[0] === `#/${section}` ? "page" : null;
+  }
   query.value = parameters.get("q") ?? "";
   const placeholder = loading();
   view.replaceChildren(placeholder);
+  document.title = "kassa office";
   const content = await load(section, id, parameters).catch((error: Error) => error);
   // The user may have gone on to another view meanwhile.
   if (!placeholder.isConnected) return;
   if (typeof content === "string") return location.replace(content);
   view.replaceChildren(...(Array.isArray(content) ? content : errorView(content)));
   byId("sign-out").hidden = !currentToken();
-  say(byId("view-only"), hasRight("warehouse") ? "Warehouse" : "View only");
+  // The bare address leads a packer to the parcels.
+  byId<HTMLAnchorElement>("to-today").href = address("", { show: isPacker() ? "today" : null });
+  say(byId("view-only"), isPacker() ? "Warehouse" : "View only");
   byId("view-only").hidden = hasRight("shop") || !Array.isArray(content);
   const title = view.querySelector("h1")!;
-  document.title = `${title.textContent} · kassa office`;
+  document.title = plainText(`${textOf(title)} · kassa office`);
   if (document.activeElement !== query) (byId("notice").querySelector("a") ?? title).focus({ preventScroll: true });
 }
 

@@ -66,6 +66,34 @@ function taxRatio(order: Order, units: LineUnits[]): [tax: bigint, value: bigint
   return value ? [tax, value] : [taxLeft(order), amountLeft(order)];
 }
 
+/** Whether the lines' tax rates differ by more than a coin's rounding of each tax explains. */
+export function hasSeveralTaxRates({ lines, currency }: Order) {
+  const rates = lines.map((line) => ({ tax: exact(line.tax), total: exact(line.total) })).filter(({ total }) => total > 0n);
+  // Rounding distorts the rate of the largest line least.
+  const [largest] = rates.toSorted((a, b) => Number(b.total - a.total));
+  return !!largest && rates.some(({ tax, total }) => {
+    const difference = tax * largest.total - largest.tax * total;
+    return max(difference, -difference) > coin(currency) * (largest.total + total);
+  });
+}
+
+/** The voided refunds that no refund of the same amount, without units, has followed. Any other refund may be for something else. */
+export function unrepaidVoids({ refunds }: Order) {
+  const unrepaid: Refund[] = [];
+  for (const refund of refunds) {
+    const { amount } = refund.voided ?? refund;
+    const repaid = unrepaid.findIndex(({ voided }) => voided!.amount === amount && Date.parse(voided!.time) <= Date.parse(refund.time));
+    if (repaid >= 0 && !refund.lines.length) unrepaid.splice(repaid, 1);
+    if (refund.voided) unrepaid.push(refund);
+  }
+  return unrepaid;
+}
+
+/** The most that voids can have left unpaid. kassa cannot tell a failed refund, which is owed, from a won dispute. */
+export const possiblyOwed = (order: Order) => min(sum(unrepaidVoids(order).map(({ voided }) => exact(voided!.amount))), amountLeft(order));
+
+export const isRefundedInFull = (order: Order) => order.refunded !== "0" && !amountLeft(order);
+
 /** The money that was refunded without units, or beyond the value of the refunded units. */
 export function refundedByAmount(order: Order) {
   const withoutUnits = sum(order.refunds.filter(({ id, lines }) => !lines.length && !id.includes(AGAIN)).map((refund) => exact(refund.amount)));

@@ -13,6 +13,9 @@ let known: { token?: string; right: Right } | undefined;
 
 export const hasRight = (right: Right) => RIGHTS.indexOf(right) <= RIGHTS.indexOf(known?.right ?? "view");
 
+/** Whether the token is a packer's, whose highest right is `warehouse`. */
+export const isPacker = () => known?.right === "warehouse";
+
 export async function learnRights() {
   const token = currentToken();
   if (known && known.token === token) return;

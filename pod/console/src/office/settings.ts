@@ -14,9 +14,12 @@ let settings: Settings = { level: 3, links: {} };
 /** Level 4 has corrections, names of items, an order's `if_version`, and the filters `order` and `sku`. */
 export const hasLevel4 = () => settings.level >= 4;
 
+/** At level 5, a shipment whose tracking number is empty can get a real one. */
+export const hasLevel5 = () => settings.level >= 5;
+
 /** Asks again for each view until the cluster is upgraded. */
 export async function learnSettings() {
-  if (hasLevel4()) return;
+  if (hasLevel5()) return;
   settings = await kassa().request<Settings>("GET", "/office/settings").catch((error: Refused | Unavailable) => {
     // During a rolling upgrade the request may reach a pod of release 0.3.0, which lacks the route.
     if (error.status === 404) return settings;

@@ -2,6 +2,7 @@
 
 import type { Item, Order } from "kassa-client";
 import { count } from "../dom";
+import { isolate } from "../text";
 import { coin, type Currency, currencyName, decimal, exact, money } from "./amounts";
 import { locationName, locationsOf, pricesOf, totalUnits } from "./wording";
 
@@ -17,7 +18,7 @@ export const scannedUnits = ({ sku }: Item, { value, valueAsNumber }: HTMLInputE
   `${value} looks like a scanned barcode. Do you really mean ${count(valueAsNumber)} units?`;
 
 export const scannedSku = (order: Order, trackingNumber?: string) =>
-  order.lines.some((line) => line.sku === trackingNumber) && `${trackingNumber} is the SKU of an item. Check the tracking number.`;
+  !!trackingNumber && order.lines.some((line) => line.sku === trackingNumber) && `${isolate(trackingNumber)} is the SKU of an item. Check the tracking number.`;
 
 export const scannedAmount = (typed: string) => AMOUNT_BARCODE.test(typed) && `${typed.trim()} looks like a scanned barcode. Check the amount.`;
 

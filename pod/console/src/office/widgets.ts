@@ -111,6 +111,8 @@ export function deferred(load: () => Promise<Child[]>) {
 export interface List<T> {
   source(paging: { cursor?: string | null; limit: number }): Source<T>;
   pageSize: number;
+  /** A filter that kassa does not have. */
+  keep?(row: T): boolean;
   /** Loads what the columns need besides the rows. */
   prepare?(rows: T[]): Promise<void>;
   columns: Column<T>[];
@@ -120,8 +122,9 @@ export interface List<T> {
 
 export async function readPage<T>(list: List<T>, cursor?: string | null) {
   const page = await list.source({ cursor, limit: list.pageSize }).page(PAGING);
-  await list.prepare?.(page.data);
-  return page;
+  const data = page.data.filter((row) => list.keep?.(row) ?? true);
+  await list.prepare?.(data);
+  return { ...page, data };
 }
 
 export const showPage = <T>(list: List<T>, page: Page<T>) =>

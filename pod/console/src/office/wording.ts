@@ -2,6 +2,7 @@
 
 import type { Customer, Item, Location, Order } from "kassa-client";
 import { count } from "../dom";
+import { isolate } from "../text";
 import type { Currency } from "./amounts";
 import { itemName } from "./names";
 import type { LineUnits } from "./pricing";
@@ -25,7 +26,10 @@ export const listUnits = (order: Order, lines: LineUnits[]) => describeUnits(ord
 /** Sorts "A-9" before "A-10". */
 export const alphabetically = new Intl.Collator("en", { numeric: true }).compare;
 
-export const locationName = (id: string) => id || "Main stock";
+export const locationName = (id: string) => isolate(id) || "Main stock";
+
+/** Two customers can have orders with the same id. */
+export const orderTitle = ({ id, customer }: Order) => `Order ${isolate(id)} of customer ${isolate(customer)}`;
 
 /** The unnamed location comes first, with the empty id. */
 export const locationsOf = (item: Item): [string, Location][] => [["", item], ...Object.entries(item.locations)];

@@ -2,6 +2,7 @@
 
 import type { Customer, Item, Order } from "kassa-client";
 import { count } from "../../dom";
+import { isolate } from "../../text";
 import { type Currency, money } from "../amounts";
 import { showTime } from "../dates";
 import { itemName } from "../names";
@@ -16,7 +17,7 @@ export function orderChanges(seen: Order, now: Order): string[] {
   const voids = now.refunds.map(({ voided }, index) =>
     voided && !seen.refunds[index]?.voided && `A refund of ${money(voided.amount, now.currency)} was voided.`);
   const changes = present(
-    now.state !== seen.state && (now.replaced_by ? `Order ${now.replaced_by} has replaced this order.` : `The order is now ${now.state}.`),
+    now.state !== seen.state && (now.replaced_by ? `Order ${isolate(now.replaced_by)} has replaced this order.` : `The order is now ${now.state}.`),
     now.expires_at !== seen.expires_at && now.expires_at && `The hold now lasts until ${showTime(now.expires_at)}.`,
     ...shipmentChanges(seen, now),
     ...refunds,
@@ -31,7 +32,8 @@ function shipmentChanges(seen: Order, now: Order) {
     ...seen.shipments.map(({ id, lines }) => !find(now, id) && `A shipment was voided: ${listUnits(now, lines)}.`),
     ...now.shipments.map(({ id, lines, reference }) => {
       const before = find(seen, id);
-      return before ? before.reference !== reference && `A parcel got the tracking number ${reference}.` : `Shipped: ${listUnits(now, lines)}.`;
+      if (!before) return `Shipped: ${listUnits(now, lines)}.`;
+      return !!reference && before.reference !== reference && `A parcel got the tracking number ${isolate(reference)}.`;
     }),
   ];
 }

@@ -5,7 +5,7 @@ import { byId, make, say } from "../../dom";
 import { explain } from "../api";
 import { form } from "../fields";
 import { hasRight, type Right } from "../rights";
-import { button, buttonLink, type Child, errorNote, failure, loading, present, refresh, toolbar, type Warning, warningNotes } from "../widgets";
+import { button, buttonLink, type Child, errorNote, failure, loading, muted, present, refresh, toolbar, type Warning, warningNotes } from "../widgets";
 import { acceptVersion, beginWrite, discardWrite, finishWrite, isRecent, newId, OrderChanged, Outdated, pendingWrite, type Write } from "../writes";
 
 export interface Draft {
@@ -18,7 +18,7 @@ export interface Draft {
   plan(id: string): Plan;
 }
 
-export type Plan = Omit<Write, "id"> & { id?: string; warnings?: Warning[] };
+export type Plan = Omit<Write, "id" | "subject"> & { id?: string; warnings?: Warning[] };
 
 /** Drafts a change of an order, an item or a customer. */
 export type Action<T> = (subject: T) => Draft | Promise<Draft>;
@@ -27,6 +27,8 @@ export type Offer<T> = [label: string, action: Action<T>, needs: Right];
 
 /** An order, an item or a customer, with the actions on it. */
 export interface Subject<T> {
+  /** Heads each step and the final message, which may come when the user has gone on to another view. */
+  title: string;
   /** The state that the view shows. */
   seen: T;
   read(): Promise<T>;
@@ -51,16 +53,20 @@ export function resumeWrite() {
   else remind();
 }
 
+const namedMessage = ({ subject }: Write, text: string) => make("span", "", subject ? `${subject}: ${text}` : text);
+
 function remind() {
-  byId("unfinished").hidden = !pendingWrite();
+  const [write, reminder] = [pendingWrite(), byId("unfinished")];
+  reminder.hidden = !write;
+  if (write) reminder.firstChild!.replaceWith(namedMessage(write, "Your last change may not be recorded yet. "));
 }
 
 dialog.onclose = remind;
 byId("resume").onclick = () => showPending();
 
-function show(title: string, ...content: Child[]) {
+function show(subject: string | undefined, title: string, ...content: Child[]) {
   const heading = Object.assign(make("h2", "", title), { id: "dialog-title", tabIndex: -1 });
-  dialog.replaceChildren(heading, ...content);
+  dialog.replaceChildren(make("hgroup", "", ...present(subject && muted(subject)), heading), ...content);
   if (!dialog.open) dialog.showModal();
   // No button gets the focus, so a second press of Enter confirms nothing.
   (dialog.querySelector<HTMLElement>("[autofocus]") ?? dialog.querySelector<HTMLElement>("input, select") ?? heading).focus();
@@ -80,7 +86,7 @@ async function start<T>(label: string, subject: Subject<T>, action: Action<T>, w
   const placeholder = loading();
   const isWanted = () => dialog.open && placeholder.isConnected;
   say(byId("notice"), "");
-  show(label, placeholder, toolbar(closeButton()));
+  show(subject.title, label, placeholder, toolbar(closeButton()));
   try {
     const now = await subject.read();
     const draft = subject.actions(now).some(([, possible]) => possible === action) && (await action(now));
@@ -88,59 +94,60 @@ async function start<T>(label: string, subject: Subject<T>, action: Action<T>, w
     const changes = subject.changes(subject.seen, now);
     const changed = changes.length > 0 && `Something has changed since you opened this page. ${changes.join(" ")}`;
     if (changed) refresh();
-    if (draft) edit({ ...draft, warnings: [changed, ...(draft.warnings ?? [])] }, restart, warning);
-    else show(`“${label}” is no longer possible`, ...warningNotes([changed]), toolbar(closeButton()));
+    if (draft) edit(subject.title, { ...draft, warnings: [changed, ...(draft.warnings ?? [])] }, restart, warning);
+    else show(subject.title, `“${label}” is no longer possible`, ...warningNotes([changed]), toolbar(closeButton()));
   } catch (error) {
-    if (isWanted()) show(label, failure(error as Error, () => restart(warning)), toolbar(closeButton()));
+    if (isWanted()) show(subject.title, label, failure(error as Error, () => restart(warning)), toolbar(closeButton()));
   }
 }
 
-function edit(draft: Draft, restart: (warning: string) => void, warning?: string) {
-  if (!draft.title || !draft.fields) return confirm(draft, closeButton());
+function edit(subject: string, draft: Draft, restart: (warning: string) => void, warning?: string) {
+  if (!draft.title || !draft.fields) return confirm(subject, draft, closeButton());
   const onRefusal = (problem: Error) => {
     const isOutdated = problem instanceof Outdated || isRefused(problem, "version_mismatch");
     if (isOutdated) restart("Nothing was recorded, because the numbers have changed meanwhile. Please check them again.");
-    else edit(draft, restart, `Nothing was recorded. ${explain(problem)}`);
+    else edit(subject, draft, restart, `Nothing was recorded. ${explain(problem)}`);
   };
   const review = () => {
     try {
-      confirm(draft, stepButton("Back", () => edit(draft, restart)), onRefusal);
+      confirm(subject, draft, stepButton("Back", () => edit(subject, draft, restart)), onRefusal);
     } catch (error) {
-      edit(draft, restart, (error as Error).message);
+      edit(subject, draft, restart, (error as Error).message);
     }
   };
   const buttons = toolbar(closeButton(), make("button", "primary", "Review"));
-  show(draft.title, form("stack", review, ...present(warning && errorNote(warning)), ...warningNotes(draft.warnings), ...draft.fields, buttons));
+  show(subject, draft.title, form("stack", review, ...present(warning && errorNote(warning)), ...warningNotes(draft.warnings), ...draft.fields, buttons));
 }
 
-function confirm(draft: Draft, back: Child, onRefusal?: (problem: Error) => void) {
+function confirm(subject: string, draft: Draft, back: Child, onRefusal?: (problem: Error) => void) {
   const id = newId();
-  const { warnings = [], ...write } = { id, ...draft.plan(id) };
+  const { warnings = [], ...write } = { id, subject, ...draft.plan(id) };
   const agree = () => {
     beginWrite(write);
     send(onRefusal);
   };
   const notes = warningNotes([...(draft.warnings ?? []), ...warnings]);
-  show(write.question, ...notes, effects(write), toolbar(back, stepButton("Confirm", agree, "primary")));
+  show(write.subject, write.question, ...notes, effects(write), toolbar(back, stepButton("Confirm", agree, "primary")));
 }
 
-async function send(onRefusal = (problem: Error) => show("Nothing was recorded", errorNote(explain(problem)), toolbar(closeButton()))) {
+async function send(onRefusal?: (problem: Error) => void) {
   if (isSending) return;
   isSending = true;
   showPending();
-  const { onward } = pendingWrite()!;
+  const write = pendingWrite()!;
   const outcome = await finishWrite().catch((problem: Error) => problem);
   isSending = false;
   if (typeof outcome === "string") {
     dialog.close();
-    say(byId("notice"), outcome);
-    if (onward) byId("notice").append(buttonLink(...onward));
+    byId("notice").replaceChildren(namedMessage(write, outcome), ...present(write.onward && buttonLink(...write.onward)));
   } else if (outcome instanceof OrderChanged) {
     showConflict(outcome);
   } else if (pendingWrite()) {
     showPending(explain(outcome));
-  } else {
+  } else if (onRefusal) {
     onRefusal(outcome);
+  } else {
+    show(write.subject, "Nothing was recorded", errorNote(explain(outcome)), toolbar(closeButton()));
   }
   remind();
   refresh();
@@ -158,12 +165,12 @@ function showConflict({ message, version }: OrderChanged) {
     send();
   };
   const buttons = toolbar(closeButton(), stepButton("Send anyway", sendAnyway), stepButton("Discard", discard, "primary"));
-  show(write.question, effects(write), errorNote(`${message} Check the order's history before you decide.`), buttons);
+  show(write.subject, write.question, effects(write), errorNote(`${message} Check the order's history before you decide.`), buttons);
 }
 
 function showPending(cause = "") {
   const write = pendingWrite()!;
-  if (isSending) return show(write.question, effects(write), loading("Recording …"));
+  if (isSending) return show(write.subject, write.question, effects(write), loading("Recording …"));
   const advice = errorNote(`${cause} This change may or may not be recorded. Trying again is safe: it is never recorded twice.`);
-  show(write.question, effects(write), advice, toolbar(closeButton(), stepButton("Try again", () => send(), "primary")));
+  show(write.subject, write.question, effects(write), advice, toolbar(closeButton(), stepButton("Try again", () => send(), "primary")));
 }

@@ -3,6 +3,7 @@
 import type { Item, Location } from "kassa-client";
 import { path } from "kassa-client/transport";
 import { count } from "../../dom";
+import { isolate } from "../../text";
 import { decimal, money, parsePrice } from "../amounts";
 import { amountInput, currencyChoice, field, noteInput, quantityInput, select } from "../fields";
 import { itemName } from "../names";
@@ -120,7 +121,7 @@ export async function reprice(item: Item): Promise<Draft> {
 export function rename(item: Item): Draft {
   const typed = Object.assign(noteInput(), { value: item.name ?? "" });
   return {
-    title: `Change the name of ${item.sku}`,
+    title: `Change the name of ${isolate(item.sku)}`,
     fields: [field("Name", typed)],
     plan() {
       const name = typed.value.trim();
@@ -128,7 +129,7 @@ export function rename(item: Item): Draft {
         method: "PUT",
         path: path`items/${item.sku}`,
         body: { name },
-        question: name ? `Call ${item.sku} “${name}”?` : `Remove the name of ${item.sku}?`,
+        question: name ? `Call ${isolate(item.sku)} “${isolate(name)}”?` : `Remove the name of ${isolate(item.sku)}?`,
         effects: ["The change also shows on existing orders and their packing slips.", "The SKU stays as it is."],
         done: name ? "Changed the name." : "Removed the name.",
       };

@@ -2,17 +2,18 @@
 
 import type { NewRefund, NewShipment, Order, OrderLine } from "kassa-client";
 import { path } from "kassa-client/transport";
+import { isolate } from "../../text";
 import { nextParcelPath } from "../addresses";
 import { money } from "../amounts";
 import { kassa } from "../api";
 import { showTime } from "../dates";
 import { field, noteInput } from "../fields";
 import { learnNames } from "../names";
-import { amountLeft, type LineUnits, refundedByAmount, unitsToShip, unshippedUnits } from "../pricing";
+import { isRefundedInFull, type LineUnits, refundedByAmount, unitsToShip, unshippedUnits } from "../pricing";
 import { hasLevel4 } from "../settings";
 import { scannedSku } from "../warnings";
 import { present } from "../widgets";
-import { describeUnits, unitCount } from "../wording";
+import { describeUnits, orderTitle, unitCount } from "../wording";
 import { orderChanges } from "./changes";
 import type { Draft, Offer, Subject } from "./dialog";
 import { unitPicker } from "./unit-picker";
@@ -29,7 +30,7 @@ export async function readOrder(ref: string) {
 }
 
 export const orderSubject = (seen: Order, actions: Subject<Order>["actions"]): Subject<Order> =>
-  ({ seen, read: () => kassa().getOrderByRef(seen.ref), changes: orderChanges, actions });
+  ({ title: orderTitle(seen), seen, read: () => kassa().getOrderByRef(seen.ref), changes: orderChanges, actions });
 
 export const shipping = (order: Order): Offer<Order>[] => (unshippedUnits(order).length ? [["Ship", ship, "warehouse"]] : []);
 
@@ -39,7 +40,7 @@ function ship(order: Order): Draft {
   // A scanner types into the field that has the focus.
   tracking.autofocus = true;
   return {
-    title: `Ship order ${order.id}`,
+    title: `Ship order ${isolate(order.id)}`,
     warnings: [refundWarning(order), cancellationWarning(order)],
     fields: [...picker.fields, field("Tracking number (optional)", tracking)],
     plan(id) {
@@ -52,8 +53,8 @@ function ship(order: Order): Draft {
         warnings: [scannedSku(order, reference)],
         effects: present(
           ...describeUnits(order, lines),
-          reference && `Tracking number: ${reference}`,
-          picker.isUntouched() ? `Nothing of order ${order.id} is then left to pack.` : `The rest of order ${order.id} stays on the list to pack.`,
+          reference && `Tracking number: ${isolate(reference)}`,
+          picker.isUntouched() ? `Nothing of order ${isolate(order.id)} is then left to pack.` : `The rest of order ${isolate(order.id)} stays on the list to pack.`,
         ),
         done: `Shipped ${unitCount(lines)}.`,
         onward: ["Next parcel", nextParcelPath(order.ref)],
@@ -69,7 +70,7 @@ function cancellationWarning(order: Order) {
 }
 
 export function refundWarning(order: Order) {
-  if (order.refunded !== "0" && !amountLeft(order)) return "This order is refunded in full. Cancel its units, unless the customer gets them for free.";
+  if (isRefundedInFull(order)) return "This order is refunded in full. Cancel its units, unless the customer gets them for free.";
   const amount = refundedByAmount(order);
   return amount > 0n && `${money(amount, order.currency)} was refunded as an amount. Check in the history that all units are still wanted.`;
 }

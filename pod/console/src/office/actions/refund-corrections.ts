@@ -3,34 +3,43 @@
 
 import type { Order, Refund } from "kassa-client";
 import { path } from "kassa-client/transport";
-import { exact, min, money, parseAmount } from "../amounts";
+import { make } from "../../dom";
+import { isolate } from "../../text";
+import { exact, min, money } from "../amounts";
 import { showTime } from "../dates";
-import { amountInput, field, noteInput } from "../fields";
-import { AGAIN, amountLeft, priceRefund, providerPart, settleable, splitRefund, taxLeft, unshippedUnits } from "../pricing";
+import { field, noteInput } from "../fields";
+import { AGAIN, amountLeft, providerPart, settleable, splitRefund, taxLeft, unshippedUnits } from "../pricing";
+import { checkTerms, refundTerms } from "../refund-terms";
 import { muted, present } from "../widgets";
 import { unitCount } from "../wording";
+import { amountFields } from "./amount-fields";
 import type { Draft, Offer } from "./dialog";
 import { put } from "./order";
-import { amountAndTax, checkTax, targetChoice, taxEffect, whoPays } from "./refund";
+import { amountAndTax, targetChoice, taxEffect, whoPays } from "./refund";
 
 export function settle(order: Order): Draft {
   const show = (amount: bigint | string) => money(amount, order.currency);
-  const [typedAmount, typedTax, typedReference, reason] = [amountInput(true), amountInput(false), noteInput(), noteInput()];
+  const [typed, typedReference, reason] = [amountFields(order, true), noteInput(), noteInput()];
   const [most, toPack] = [settleable(order), unshippedUnits(order)];
+  const fields = make("div", "stack", ...present<Node>(
+    muted("For money that the provider has already given back: a chargeback, or a refund in the provider's dashboard."),
+    field(`Amount (up to ${show(most)}, without fees)`, typed.amount),
+    typed.lineChoice,
+    order.tax !== "0" && field("Tax in the amount (optional)", typed.tax),
+    field("Provider's reference (optional)", typedReference),
+    field("Reason (optional, no personal data)", reason),
+  ));
+  const update = () => typed.suggest(refundTerms(order, { units: [], ...typed.peek() }));
+  fields.oninput = update;
+  update();
   return {
-    title: `Record a chargeback of order ${order.id}`,
-    fields: present<Node>(
-      muted("For money that the provider has already given back: a chargeback, or a refund in the provider's dashboard."),
-      field(`Amount (up to ${show(most)}, without fees)`, typedAmount),
-      order.tax !== "0" && field("Tax in the amount (optional)", typedTax),
-      field("Provider's reference (optional)", typedReference),
-      field("Reason (optional, no personal data)", reason),
-    ),
+    title: `Record a chargeback of order ${isolate(order.id)}`,
+    fields: [fields],
     plan(id) {
-      const [amount, reference] = [parseAmount(typedAmount.value, order.currency), typedReference.value.trim() || undefined];
-      if (!amount || amount > most) throw new Error(`Enter an amount above zero, and up to ${show(most)}.`);
-      const tax = typedTax.value.trim() ? parseAmount(typedTax.value, order.currency) : priceRefund(order, [], amount).tax;
-      checkTax(order, amount, tax);
+      const [entered, reference] = [typed.read(), typedReference.value.trim() || undefined];
+      if (!entered.amount || entered.amount > most) throw new Error(`Enter an amount above zero, and up to ${show(most)}.`);
+      // The request names no units, because they would stay refunded after a won dispute.
+      const { amount, tax } = checkTerms(order, refundTerms(order, { units: [], ...entered }));
       const twin = order.refunds.findLast((refund) => !refund.voided && (refund.reference === reference || providerPart(refund) === amount));
       return {
         ...put(order, `refunds/${id}`, { ...amountAndTax(order, amount, tax), settled: true, reference, reason: reason.value.trim() || "Recorded in the office" }),
@@ -61,7 +70,7 @@ function voidRefund(order: Order, refund: Refund): Draft {
   const show = (amount: bigint | string) => money(amount, order.currency);
   const [reason, byProvider] = [noteInput(true), providerPart(refund)];
   return {
-    title: `Void a refund of order ${order.id}`,
+    title: `Void a refund of order ${isolate(order.id)}`,
     warnings: [
       byProvider > 0n &&
         `A void recalls nothing from the provider. Go on only if the provider has finally failed to pay the ${show(byProvider)}, or has reversed ` +
@@ -95,7 +104,7 @@ function refundAgain(order: Order, index: number): Draft {
       order.external_amount !== "0" && "Go on only if you still owe this money. If it was a chargeback that you won, this gives the money away again.",
       !!later && `${money(later.amount, order.currency)} was refunded on ${showTime(later.time)}. Check that this is not the same money.`,
     ],
-    fields: [muted(`The reason for the void was: ${voided.reason}`), ...target.fields, field("Reason (optional, no personal data)", reason)],
+    fields: [muted(`The reason for the void was: ${isolate(voided.reason)}`), ...target.fields, field("Reason (optional, no personal data)", reason)],
     plan(random) {
       const [id, to] = [random + AGAIN + index, target.read()];
       return {

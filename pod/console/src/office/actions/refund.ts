@@ -2,12 +2,15 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { make } from "../../dom";
-import { decimal, min, money, parseAmount } from "../amounts";
-import { amountInput, checkboxField, field, input, noteInput, select } from "../fields";
-import { amountLeft, type LineUnits, priceRefund, refundedByAmount, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits } from "../pricing";
+import { isolate } from "../../text";
+import { decimal, money } from "../amounts";
+import { checkboxField, field, input, noteInput, select } from "../fields";
+import { amountLeft, priceRefund, refundedByAmount, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits } from "../pricing";
+import { type CheckedTerms, checkTerms, hasStock, refundTerms } from "../refund-terms";
 import { hasLevel4 } from "../settings";
 import { type Child, muted, present } from "../widgets";
 import { describeUnits, listUnits, totalQuantity, unitCount } from "../wording";
+import { amountFields } from "./amount-fields";
 import type { Draft } from "./dialog";
 import { isFull, put } from "./order";
 import { type UnitPicker, unitPicker } from "./unit-picker";
@@ -16,48 +19,37 @@ export function cancel(order: Order): Draft {
   const left = (line: OrderLine) => (line.stock ? unitsToShip(order, line) : unitsToReturn(order, line));
   // Once a parcel has left, a line such as postage is used up.
   const picker = unitPicker(order, left, (line) => (line.stock || !order.shipments.length ? left(line) : 0));
-  return { title: `Cancel unshipped units of order ${order.id}`, ...refundForm(order, picker, true) };
+  return { title: `Cancel unshipped units of order ${isolate(order.id)}`, ...refundForm(order, picker, true) };
 }
 
 export function refund(order: Order): Draft {
   const picker = unitPicker(order, (line) => unitsToReturn(order, line), () => 0);
-  return { title: `Refund order ${order.id}`, ...refundForm(order, picker, false) };
+  return { title: `Refund order ${isolate(order.id)}`, ...refundForm(order, picker, false) };
 }
-
-/** A refund as the user has entered it. */
-interface Entered { lines: LineUnits[]; unshipped: boolean; amount: bigint; isDefaultAmount: boolean; tax: bigint }
 
 function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): Draft {
   const show = (amount: bigint | string) => money(amount, order.currency);
   const [restock, cancelToo] = [input({ type: "checkbox", checked: true }), input({ type: "checkbox", checked: true })];
-  const [typedAmount, typedTax, reason] = [amountInput(false), amountInput(false), noteInput()];
-  const target = targetChoice(order);
+  const [typed, target, reason] = [amountFields(order, false), targetChoice(order), noteInput()];
   const toPack = unshippedUnits(order);
   const restockField = checkboxField("Put the units back on sale", restock);
   const cancelField = checkboxField(`Also cancel the ${unitCount(toPack)} to pack`, cancelToo);
-  const parse = ({ value }: HTMLInputElement) => (value.trim() ? parseAmount(value, order.currency) : undefined);
+  const choices = () => ({ units: picker.read(), isCancellation, cancelsToo: cancelToo.checked });
 
-  const read = (named?: bigint) => {
-    const chosen = picker.read();
-    const price = priceRefund(order, chosen, named);
-    // One refund cannot both take units back and cancel others.
-    const mayCancel = !isCancellation && toPack.length > 0 && price.amount === amountLeft(order) && !hasStock(order, chosen);
-    const added = mayCancel && cancelToo.checked ? toPack : [];
-    return { ...price, mayCancel, lines: [...added, ...chosen], unshipped: isCancellation || added.length > 0, isDefaultAmount: named === undefined };
-  };
   const update = () => {
-    const { tax, mayCancel, unshipped } = read(unlessInvalid(() => parse(typedAmount)));
-    typedAmount.placeholder = `${show(read().amount)} for the chosen units`;
-    typedTax.placeholder = show(tax);
-    cancelField.hidden = !mayCancel;
-    restockField.hidden = !picker.hasStock && !unshipped;
+    const terms = refundTerms(order, { ...choices(), ...typed.peek() });
+    typed.amount.placeholder = `${show(priceRefund(order, picker.read()).amount)} for the chosen units`;
+    typed.suggest(terms);
+    cancelField.hidden = !terms.mayCancel;
+    restockField.hidden = !picker.hasStock && !terms.unshipped;
   };
   const fields = make("div", "stack", ...present<Child>(
     !isCancellation && toPack.length > 0 && muted("A partial refund stops no parcel. For units that are not shipped yet, use Cancel."),
     ...picker.fields,
-    field(`Amount (optional, up to ${show(amountLeft(order))})`, typedAmount),
+    field(`Amount (optional, up to ${show(amountLeft(order))})`, typed.amount),
     !order.currency && order.discount !== "0" && muted(`The suggested amount ignores the order's discount of ${show(order.discount)}.`),
-    order.currency && field(`Tax in the amount (optional, up to ${show(taxLeft(order))})`, typedTax),
+    typed.lineChoice,
+    order.currency && field(`Tax in the amount (optional, up to ${show(taxLeft(order))})`, typed.tax),
     cancelField,
     restockField,
     ...target.fields,
@@ -67,11 +59,9 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
   update();
 
   const plan: Draft["plan"] = (id) => {
-    const entered = read(parse(typedAmount));
-    entered.tax = parse(typedTax) ?? entered.tax;
-    check(order, entered);
-    const { amount, tax, unshipped } = entered;
-    const lines = entered.lines.map((units) => ({ ...units, restock: restock.checked && order.lines[units.line]!.stock }));
+    const terms = checkTerms(order, refundTerms(order, { ...choices(), ...typed.read() }));
+    const { amount, tax, unshipped } = terms;
+    const lines = terms.lines.map((units) => ({ ...units, restock: restock.checked && order.lines[units.line]!.stock }));
     const cancelsRest = unshipped && restock.checked && picker.isUntouched() && isFull(order.refunds, lines);
     return {
       ...put(order, `refunds/${id}`, {
@@ -82,7 +72,7 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
         to: target.read(),
       }),
       question: unshipped ? `Cancel ${unitCount(lines)} and refund ${show(amount)}?` : `Refund ${show(amount)}?`,
-      warnings: warnings(order, entered),
+      warnings: warnings(order, terms),
       effects: present(
         ...describeUnits(order, lines),
         hasStock(order, lines) && (restock.checked ? "The units go back on sale." : "The units do not go back on sale."),
@@ -102,30 +92,7 @@ export function targetChoice(order: Order) {
 
 export const amountAndTax = (order: Order, amount: bigint, tax: bigint) => ({ amount: decimal(amount), tax: order.currency ? decimal(tax) : undefined });
 
-/** An amount may be half typed. Review reports it if it stays invalid. */
-function unlessInvalid<T>(parse: () => T) {
-  try {
-    return parse();
-  } catch {
-    return undefined;
-  }
-}
-
-const hasStock = (order: Order, lines: LineUnits[]) => lines.some(({ line }) => order.lines[line]!.stock);
-
-function check(order: Order, { lines, unshipped, amount, tax }: Entered) {
-  if (unshipped && !lines.length) throw new Error("Choose at least one unit to cancel.");
-  if (!amount && !lines.length) throw new Error("Choose the units that came back, or enter an amount.");
-  if (amount > amountLeft(order)) throw new Error(`Only ${money(amountLeft(order), order.currency)} is left to refund.`);
-  checkTax(order, amount, tax);
-}
-
-export function checkTax(order: Order, amount: bigint, tax: bigint) {
-  const taxMax = min(amount, taxLeft(order));
-  if (tax > taxMax) throw new Error(`This refund can include at most ${money(taxMax, order.currency)} of tax.`);
-}
-
-function warnings(order: Order, { lines, unshipped, amount, isDefaultAmount, tax }: Entered) {
+function warnings(order: Order, { lines, unshipped, amount, isDefaultAmount, tax }: CheckedTerms) {
   const show = (amount: bigint) => money(amount, order.currency);
   const toPack = unshippedUnits(order, unshipped ? lines : []);
   const [rest, restOfTax, reduction] = [amountLeft(order) - amount, taxLeft(order) - tax, refundedByAmount(order)];

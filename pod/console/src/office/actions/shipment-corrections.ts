@@ -2,7 +2,9 @@
 
 import type { Order, Shipment } from "kassa-client";
 import { path } from "kassa-client/transport";
+import { isolate } from "../../text";
 import { field, noteInput } from "../fields";
+import { hasLevel5 } from "../settings";
 import { scannedSku } from "../warnings";
 import { muted, present } from "../widgets";
 import { describeUnits, unitCount } from "../wording";
@@ -13,14 +15,17 @@ export function shipmentCorrections(shipment: Shipment) {
   const voiding: Offer<Order> = ["Void shipment", (order) => voidShipment(order, shipment), "warehouse"];
   return (order: Order) => {
     const now = order.shipments.find(({ id }) => id === shipment.id);
-    return now ? present(!now.reference && tracking, voiding) : [];
+    return now ? present(takesTrackingNumber(now) && tracking, voiding) : [];
   };
 }
+
+/** Below level 5, kassa keeps an empty number for good. */
+const takesTrackingNumber = ({ reference }: Shipment) => (reference === "" ? hasLevel5() : !reference);
 
 function track(order: Order, { id, lines }: Shipment): Draft {
   const tracking = noteInput(true);
   return {
-    title: `Add a tracking number to order ${order.id}`,
+    title: `Add a tracking number to order ${isolate(order.id)}`,
     fields: [field("Tracking number", tracking)],
     plan() {
       const reference = tracking.value.trim();
@@ -28,7 +33,7 @@ function track(order: Order, { id, lines }: Shipment): Draft {
         method: "PUT",
         path: path`orders/${order.ref}/shipments/${id}/reference`,
         body: { reference },
-        question: `Add the tracking number ${reference}?`,
+        question: `Add the tracking number ${isolate(reference)}?`,
         warnings: [scannedSku(order, reference)],
         effects: [...describeUnits(order, lines), "The number cannot be changed afterwards."],
         done: "Added the tracking number.",
@@ -40,7 +45,7 @@ function track(order: Order, { id, lines }: Shipment): Draft {
 function voidShipment(order: Order, { id, lines }: Shipment): Draft {
   const reason = noteInput(true);
   return {
-    title: `Void a shipment of order ${order.id}`,
+    title: `Void a shipment of order ${isolate(order.id)}`,
     fields: [muted("Void a shipment only if its parcel never left. A parcel that came back is a refund."), field("Reason (no personal data)", reason)],
     plan: () => ({
       method: "POST",

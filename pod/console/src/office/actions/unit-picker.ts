@@ -2,6 +2,7 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
+import { isolate, plainText } from "../../text";
 import { quantityInput } from "../fields";
 import { itemName } from "../names";
 import type { LineUnits } from "../pricing";
@@ -12,8 +13,8 @@ export type UnitPicker = ReturnType<typeof unitPicker>;
 /** Offers up to `most` units of each line. */
 export function unitPicker(order: Order, most: (line: OrderLine) => number, initial: (line: OrderLine) => number) {
   const rows = [...order.lines.entries()].filter(([, line]) => most(line) > 0).map(([index, line]) => {
-    const name = line.location ? `${itemName(line)} from ${line.location}` : itemName(line);
-    const properties = { max: String(most(line)), defaultValue: String(initial(line)), required: false, ariaLabel: `Units of ${name}` };
+    const name = line.location ? `${itemName(line)} from ${isolate(line.location)}` : itemName(line);
+    const properties = { max: String(most(line)), defaultValue: String(initial(line)), required: false, ariaLabel: plainText(`Units of ${name}`) };
     return { index, line, name, units: Object.assign(quantityInput(0), properties) };
   });
   const box = make("div", "picker", table([

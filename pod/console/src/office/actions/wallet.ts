@@ -2,6 +2,7 @@
 
 import type { Customer } from "kassa-client";
 import { path } from "kassa-client/transport";
+import { isolate } from "../../text";
 import { type Currency, decimal, exact, money, parseAmount } from "../amounts";
 import { amountInput, currencyChoice, field, noteInput, select } from "../fields";
 import { scannedAmount, unusedCurrency } from "../warnings";
@@ -17,7 +18,7 @@ export async function adjustWallet(customer: Customer, orderCurrencies: Currency
   const direction = select([["add", "Add money"], ["take", "Take money out"]]);
   const [choice, typed, reason] = [currencyChoice([...orderCurrencies, ...funded, ...used]), amountInput(true), noteInput(true)];
   return {
-    title: `Adjust the wallet of ${customer.id}`,
+    title: `Adjust the wallet of ${isolate(customer.id)}`,
     fields: [field("Change", direction), ...choice.fields, field("Amount", typed), field("Reason (no personal data)", reason)],
     plan(id) {
       const [currency, adds] = [choice.read(), direction.value === "add"];
@@ -32,7 +33,7 @@ export async function adjustWallet(customer: Customer, orderCurrencies: Currency
         question: adds ? `Add ${shown} to the wallet?` : `Take ${shown} out of the wallet?`,
         warnings: adds ? [scannedAmount(typed.value), unusedCurrency(currency, used)] : [],
         balance: decimal(before + delta),
-        effects: [`The balance of ${customer.id} goes from ${money(before, currency)} to ${money(before + delta, currency)}.`],
+        effects: [`The balance of ${isolate(customer.id)} goes from ${money(before, currency)} to ${money(before + delta, currency)}.`],
         done: adds ? `Added ${shown} to the wallet.` : `Took ${shown} out of the wallet.`,
       };
     },

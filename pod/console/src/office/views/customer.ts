@@ -2,6 +2,7 @@
 
 import type { Customer } from "kassa-client";
 import { make } from "../../dom";
+import { isolate } from "../../text";
 import { walletChanges } from "../actions/changes";
 import { actionButtons } from "../actions/dialog";
 import { adjustWallet } from "../actions/wallet";
@@ -24,9 +25,10 @@ export async function customerView(id: string) {
     ["Wallet change", (entry) => signed(entry.currency_delta ?? entry.delta, (size) => money(size, entry.currency)), "number"],
     ["Wallet balance", (entry) => money(entry.currency_balance ?? entry.balance ?? "0", entry.currency), "number"],
   ]);
-  const buttons = actionButtons({ seen: customer, read, changes: walletChanges, actions: () => [["Adjust wallet", adjust, "shop"]] });
+  const title = `Customer ${isolate(id)}`;
+  const buttons = actionButtons({ title, seen: customer, read, changes: walletChanges, actions: () => [["Adjust wallet", adjust, "shop"]] });
   return [
-    heading(`Customer ${id}`, ...present(shopLink("customer", id)), toolbar(...buttons)),
+    heading(title, ...present(shopLink("customer", id)), toolbar(...buttons)),
     make("div", "card", facts("figures", balances)),
     card("Orders", [growingTable(list, orders)]),
     card("Statement", [entries]),

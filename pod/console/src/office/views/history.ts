@@ -2,6 +2,7 @@
 
 import type { Entry, Order, Refund, Shipment, VoidedShipment } from "kassa-client";
 import { make } from "../../dom";
+import { isolate } from "../../text";
 import { actionButtons, type Subject } from "../actions/dialog";
 import { orderSubject } from "../actions/order";
 import { refundCorrections } from "../actions/refund-corrections";
@@ -54,7 +55,7 @@ async function laterEntries({ customer, ref, version }: Order) {
 const showStep = ({ time, title, actor, units = [], details = [], isVoided, controls = [] }: Step) =>
   make("li", isVoided ? "voided" : "",
     make("b", "", isVoided ? make("s", "", title) : title),
-    make("small", "", showTime(time), ...present(actor && ` by ${actor}`)),
+    make("small", "", showTime(time), ...present(actor && ` by ${isolate(actor)}`)),
     units.length > LINES_UNFOLDED_MAX
       ? make("details", "", make("summary", "", plural(units.length, "line")), ...paragraphs(units))
       : make("div", "", ...paragraphs(units)),
@@ -70,7 +71,7 @@ const shipmentStep = (order: Order, shipment: Shipment, entries: Entry[]): Step 
   title: `Shipped ${unitCount(shipment.lines)}`,
   actor: shipmentActor(entries, shipment.id, "order.shipped"),
   units: describeUnits(order, shipment.lines, Infinity),
-  details: present(shipment.reference && `Tracking number: ${shipment.reference}`),
+  details: present(shipment.reference && `Tracking number: ${isolate(shipment.reference)}`),
   controls: [...correctionButtons(order, shipmentCorrections(shipment)), link("Parcel's slip", slipPath(order.ref), { shipment: shipment.id })],
 });
 
@@ -80,7 +81,7 @@ const voidedShipmentSteps = (order: Order, { voided, ...shipment }: VoidedShipme
     time: voided.time,
     title: `Voided the shipment of ${unitCount(shipment.lines)}`,
     actor: shipmentActor(entries, shipment.id, "order.shipment_voided"),
-    details: [`Reason: ${voided.reason}`],
+    details: [`Reason: ${isolate(voided.reason)}`],
   },
 ];
 
@@ -99,15 +100,15 @@ function refundSteps(order: Order, refund: Refund, entries: Entry[]): Step[] {
       refund.external_amount !== "0" && `${show(refund.external_amount)} for the shop's program to pay to the card`,
       refund.wallet_amount !== "0" && `${show(refund.wallet_amount)} to the wallet`,
       settled_amount !== "0" && "Already given back by the provider",
-      refund.reference && `Provider's reference: ${refund.reference}`,
-      refund.reason && `Reason: ${refund.reason}`,
+      refund.reference && `Provider's reference: ${isolate(refund.reference)}`,
+      refund.reason && `Reason: ${isolate(refund.reason)}`,
     ),
   };
   if (!voided) return [{ ...step, controls }];
   return [
     // A void takes back only the money, so a cancellation still stands.
     { ...step, isVoided: !refund.unshipped },
-    { time: voided.time, title: `Voided the refund of ${amount}`, actor: actor(true), details: [`Reason: ${voided.reason}`], controls },
+    { time: voided.time, title: `Voided the refund of ${amount}`, actor: actor(true), details: [`Reason: ${isolate(voided.reason)}`], controls },
   ];
 }
 
@@ -115,10 +116,10 @@ function refundSteps(order: Order, refund: Refund, entries: Entry[]): Step[] {
 function entryStep(order: Order, { kind, time, actor, expires_at, shipment_reference }: Entry): Step | null {
   switch (kind) {
     case "order.extended": return { time, title: "Hold extended", details: [`Until ${showTime(expires_at!)}`] };
-    case "order.released": return { time, title: order.replaced_by ? `Replaced by order ${order.replaced_by}` : "Hold released" };
+    case "order.released": return { time, title: order.replaced_by ? `Replaced by order ${isolate(order.replaced_by)}` : "Hold released" };
     case "order.expired": return { time, title: "Hold expired" };
     case "order.paid": return order.paid_at ? null : { time, title: "Paid" };
-    case "order.shipment_tracked": return { time, title: "Added a tracking number", actor, details: present(shipment_reference) };
+    case "order.shipment_tracked": return { time, title: "Added a tracking number", actor, details: present(shipment_reference).map(isolate) };
     default: return null;
   }
 }

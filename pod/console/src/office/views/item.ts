@@ -2,6 +2,7 @@
 
 import type { Item, Location, Order } from "kassa-client";
 import { count, make } from "../../dom";
+import { isolate } from "../../text";
 import { itemChanges } from "../actions/changes";
 import { actionButtons, type Offer } from "../actions/dialog";
 import { putOnSale, receive, recount, rename, reprice, takeOffSale, transfer } from "../actions/item";
@@ -47,9 +48,9 @@ export async function itemView(sku: string, location: string) {
     ["On hand", ({ balance }) => count(Number(balance)), "number"],
   ]);
   const links = locations.map(([id]) => link(locationName(id), path, { location: id }));
-  const buttons = actionButtons({ seen: item, read, changes: itemChanges, actions });
+  const buttons = actionButtons({ title: `Item ${itemName(item)}`, seen: item, read, changes: itemChanges, actions });
   return [
-    heading(item.name ? itemName(item) : `Item ${sku}`, item.for_sale ? badge("On sale", "good") : badge("Off sale", "bad"), toolbar(...buttons)),
+    heading(item.name ? itemName(item) : `Item ${isolate(sku)}`, item.for_sale ? badge("On sale", "good") : badge("Off sale", "bad"), toolbar(...buttons)),
     ...warningNotes([!item.for_sale && mistypedRecall(item), ...[...pricesOf(item)].map(([currency, price]) => unpayablePrice(exact(price), currency))]),
     make("div", "card", figures),
     card("Stock", [table([["Location", ([id]) => locationName(id)], ...numbers], locations)]),

@@ -2,6 +2,7 @@
 
 import type { Item } from "kassa-client";
 import { count, make } from "../../dom";
+import { isolate } from "../../text";
 import { itemPath } from "../addresses";
 import { money } from "../amounts";
 import { kassa } from "../api";
@@ -16,8 +17,8 @@ const ROWS_SHOWN = 50;
 
 /** A link with the item's name. The SKU and the `notes` stand below. */
 export const itemCell = (item: Named & { stock?: boolean }, ...notes: string[]) => {
-  const text = nameOf(item) ?? item.sku;
-  return make("div", "", item.stock === false ? text : link(text, itemPath(item.sku)), make("small", "", present(nameOf(item) && item.sku, ...notes).join(" · ")));
+  const text = nameOf(item) ?? isolate(item.sku);
+  return make("div", "", item.stock === false ? text : link(text, itemPath(item.sku)), make("small", "", present(nameOf(item) && isolate(item.sku), ...notes).join(" · ")));
 };
 
 export const ITEM: Column<Item> = ["Item", (item) => itemCell(item)];

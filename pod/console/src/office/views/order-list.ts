@@ -2,12 +2,13 @@
 
 import type { FindOrdersQuery, Order } from "kassa-client";
 import { count, make } from "../../dom";
+import { isolate } from "../../text";
 import { money } from "../amounts";
 import { customerPath, orderPath } from "../addresses";
 import { kassa } from "../api";
 import { showTime } from "../dates";
 import { learnNames } from "../names";
-import { unshippedUnits } from "../pricing";
+import { isRefundedInFull, possiblyOwed, unshippedUnits } from "../pricing";
 import { hasLevel4 } from "../settings";
 import { badge, type Column, link, type List, paragraphs, present, type Tone } from "../widgets";
 import { describeUnits, totalQuantity } from "../wording";
@@ -26,16 +27,20 @@ const STATUSES: Record<string, [string, Tone]> = {
   cancelled: ["Cancelled", ""],
 };
 
-const stateBadge = (state: string) => badge(...(STATUSES[state] ?? [state, ""]));
-
-export const status = (order: Order) =>
-  make("span", "badges", ...present(
-    order.replaced_by ? badge("Replaced") : stateBadge(order.fulfilment ?? order.state),
-    order.refunded !== "0" && badge(order.refunded === order.total ? "Refunded" : "Partly refunded", "bad"),
+export function status(order: Order) {
+  const state = order.fulfilment ?? order.state;
+  const [text, tone] = STATUSES[state] ?? [state, ""];
+  const mayOwe = possiblyOwed(order) > 0n;
+  return make("span", "badges", ...present(
+    // Green says that nothing is left to do.
+    order.replaced_by ? badge("Replaced") : badge(text, mayOwe && tone === "good" ? "" : tone),
+    order.refunded !== "0" && badge(isRefundedInFull(order) ? "Refunded" : "Partly refunded", "bad"),
+    mayOwe && badge("Money may be owed", "warn"),
   ));
+}
 
-export const ID: Column<Order> = ["Order", (order) => link(order.id, orderPath(order.ref))];
-export const CUSTOMER: Column<Order> = ["Customer", (order) => link(order.customer, customerPath(order.customer))];
+export const ID: Column<Order> = ["Order", (order) => link(isolate(order.id), orderPath(order.ref))];
+export const CUSTOMER: Column<Order> = ["Customer", (order) => link(isolate(order.customer), customerPath(order.customer))];
 export const PLACED: Column<Order> = ["Placed", (order) => showTime(order.created_at), "time"];
 const STATUS: Column<Order> = ["Status", status, "status"];
 const CONTENTS: Column<Order> = ["Contents", (order) => make("div", "", ...paragraphs(describeUnits(order, unshippedUnits(order), LINES_NAMED))), "contents"];

@@ -2,6 +2,7 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
+import { isolate } from "../../text";
 import { actionButtons, type Offer } from "../actions/dialog";
 import { orderSubject, readOrder, release, shipping } from "../actions/order";
 import { cancel, refund } from "../actions/refund";
@@ -9,9 +10,10 @@ import { settle } from "../actions/refund-corrections";
 import { exact, money, sum } from "../amounts";
 import { customerPath, slipPath } from "../addresses";
 import { showTime } from "../dates";
-import { amountLeft, settleable, unitsToReturn, unitsToShip, unshippedUnits } from "../pricing";
+import { amountLeft, possiblyOwed, settleable, unitsToReturn, unitsToShip, unrepaidVoids, unshippedUnits } from "../pricing";
 import { hasLevel4, shopLink } from "../settings";
-import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, present, table, toolbar } from "../widgets";
+import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, present, table, toolbar, warningNotes } from "../widgets";
+import { totalQuantity } from "../wording";
 import { history } from "./history";
 import { itemCell } from "./items";
 import { status } from "./order-list";
@@ -24,8 +26,9 @@ export async function orderView(ref: string) {
   const slip = present(unshippedUnits(order).length > 0 && buttonLink("Packing slip", slipPath(ref)));
   const links = present(shopLink("order", order.id), shopLink("customer", order.customer));
   return [
-    heading(`Order ${order.id}`, status(order), toolbar(...actionButtons(orderSubject(order, actions)), ...slip)),
+    heading(`Order ${isolate(order.id)}`, status(order), toolbar(...actionButtons(orderSubject(order, actions)), ...slip)),
     make("p", "links", ...links),
+    ...warningNotes([voidWarning(order)]),
     make("div", "with-aside",
       card("Lines", order.lines.length ? [lines(order), sums(order)] : [empty("The order was released before any purchase arrived.")]),
       make("div", "stack", card("Customer and payment", [details(order)]), card("History", [deferred(() => history(order))]))),
@@ -43,18 +46,27 @@ function actions(order: Order) {
   );
 }
 
+function voidWarning(order: Order) {
+  const owed = possiblyOwed(order);
+  return owed > 0n && `A refund was voided, so up to ${money(owed, order.currency)} may be owed to the customer. Check the history: a won dispute leaves nothing to pay.`;
+}
+
 const price = (line: OrderLine) => exact(line.unit_price) * BigInt(line.quantity);
 
 function lines(order: Order) {
   const unlessZero = (amount: bigint) => (amount ? money(amount, order.currency) : "");
   // This includes the line's share of the order's discount, so that each row adds up.
   const discount = (line: OrderLine) => price(line) + (order.tax_included ? 0n : exact(line.tax)) - exact(line.total);
+  // kassa goes on counting the units of a voided refund as refunded.
+  const voidedReturns = possiblyOwed(order) ? unrepaidVoids(order).flatMap((refund) => (refund.unshipped ? [] : refund.lines)) : [];
   const progress = (line: OrderLine) => {
-    const units = { "to pack": unitsToShip(order, line), shipped: line.shipped, cancelled: line.cancelled, refunded: line.refunded - line.cancelled };
+    const returned = totalQuantity(voidedReturns.filter((units) => order.lines[units.line] === line));
+    const refunded = line.refunded - line.cancelled - returned;
+    const units = { "to pack": unitsToShip(order, line), shipped: line.shipped, cancelled: line.cancelled, refunded, "returned (refund voided)": returned };
     return Object.entries(units).filter(([, number]) => number).map(([state, number]) => `${count(number)} ${state}`).join(", ");
   };
   const columns: Column<OrderLine>[] = [
-    ["Item", (line) => itemCell(line, line.location ?? "", progress(line))],
+    ["Item", (line) => itemCell(line, isolate(line.location ?? ""), progress(line))],
     ["Units", (line) => count(line.quantity), "number"],
     ["Price", (line) => money(line.unit_price, order.currency), "number"],
     ["Discount", (line) => unlessZero(-discount(line)), "number"],
@@ -86,14 +98,14 @@ function details(order: Order) {
   const external = { paid: "Paid by card", held: "Due by card" }[order.state] ?? "Never paid";
   const wallet = order.state === "paid" || order.state === "held" ? "Paid from wallet" : "Returned to wallet";
   return facts("facts", present<Fact>(
-    ["Customer", link(order.customer, customerPath(order.customer))],
+    ["Customer", link(isolate(order.customer), customerPath(order.customer))],
     order.payment === "external" && [external, money(order.external_amount, order.currency)],
     order.wallet_amount !== "0" && [wallet, money(order.wallet_amount, order.currency)],
-    order.reference && ["Payment reference", order.reference],
+    order.reference && ["Payment reference", isolate(order.reference)],
     order.expires_at && ["Held until", showTime(order.expires_at)],
-    order.replaces && ["Replaces", link(order.replaces, "orders", { q: order.replaces })],
-    order.replaced_by && ["Replaced by", link(order.replaced_by, "orders", { q: order.replaced_by })],
+    order.replaces && ["Replaces", link(isolate(order.replaces), "orders", { q: order.replaces })],
+    order.replaced_by && ["Replaced by", link(isolate(order.replaced_by), "orders", { q: order.replaced_by })],
     ["Ref", make("code", "", order.ref)],
-    ...Object.entries(order.metadata),
+    ...Object.entries(order.metadata).map(([key, value]): Fact => [isolate(key), isolate(value)]),
   ));
 }

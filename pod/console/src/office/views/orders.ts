@@ -5,6 +5,7 @@ import { dayAfter, startOf } from "../dates";
 import { field, form, input } from "../fields";
 import { deferred, go, heading, link, present, readPage, showPage, tabs, toolbar } from "../widgets";
 import { FILTERS, parcelQuery, WITH_CONTENTS } from "./order-list";
+import { ownShareOf, shareForm } from "./share";
 
 export function ordersView(parameters: URLSearchParams) {
   const { show, from = "", to = "", cursor } = Object.fromEntries(parameters);
@@ -17,7 +18,8 @@ export function ordersView(parameters: URLSearchParams) {
   const results = deferred(async () => {
     if (to && from > to) throw new Error("The first day is after the last day.");
     const times = { from: from ? startOf(from).toISOString() : null, to: to ? startOf(dayAfter(startOf(to), 1)).toISOString() : null };
-    const list = { ...filter.list(times), ...(show === "pack" && WITH_CONTENTS) };
+    const all = filter.list(times);
+    const list = show === "pack" ? ownShareOf({ ...all, ...WITH_CONTENTS }) : all;
     if (from || to) list.ifEmpty = "No such orders on these days.";
     const page = await readPage(list, cursor || null);
     const pages = present(
@@ -29,5 +31,5 @@ export function ordersView(parameters: URLSearchParams) {
   const controls = make("div", "heading",
     tabs("Filter", filters.map(([name, { title }]) => link(title, "orders", { show: name, from, to })), current),
     form("inline days", apply, field("From", first), field("To", last), make("button", "", "Filter")));
-  return [heading("Orders"), make("div", "card", controls, results)];
+  return [heading("Orders"), make("div", "card", controls, ...present(show === "pack" && shareForm({ show, from, to })), results)];
 }

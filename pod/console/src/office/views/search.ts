@@ -2,6 +2,7 @@
 
 import { isRefused, type Order } from "kassa-client";
 import { make } from "../../dom";
+import { isolate } from "../../text";
 import { customerPath, itemPath } from "../addresses";
 import { kassa } from "../api";
 import { itemName } from "../names";
@@ -16,7 +17,7 @@ export async function searchView(text: string) {
   const spellings = new Set(present(text, bare, bare.replace(/\s/g, "")));
   const found = (await Promise.all([...spellings].map(lookUp))).flat();
   const advice = "Nothing found. Enter a whole order number, payment reference, ref, customer id or SKU. Capital letters matter.";
-  return [heading(`Search for “${text}”`), ...(found.length ? found : [make("div", "card", empty(advice))])];
+  return [heading(`Search for “${isolate(text)}”`), ...(found.length ? found : [make("div", "card", empty(advice))])];
 }
 
 async function lookUp(text: string) {
@@ -25,7 +26,7 @@ async function lookUp(text: string) {
     matches("Orders with this payment reference", orderList({ reference: text })),
     byRef(text),
     kassa().listCustomers({ id: [text] }).page().then(({ data }) =>
-      data[0] && card(`Orders of customer ${text}`, [growingTable(ordersOf(text))], toolbar(link("Open the customer", customerPath(text))))),
+      data[0] && card(`Orders of customer ${isolate(text)}`, [growingTable(ordersOf(text))], toolbar(link("Open the customer", customerPath(text))))),
     kassa().listItems({ id: [text] }).page().then(({ data }) =>
       data[0] && card(`Item ${itemName(data[0])}`, [], toolbar(link("Open the item", itemPath(text))))),
   ];

@@ -2,34 +2,38 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
+import { isolate } from "../../text";
 import { actionButtons } from "../actions/dialog";
 import { orderSubject, readOrder, refundWarning, shipping } from "../actions/order";
 import { orderPath } from "../addresses";
 import { showTime } from "../dates";
 import { nameOf } from "../names";
-import { type LineUnits, unshippedUnits } from "../pricing";
+import { isRefundedInFull, type LineUnits, unshippedUnits } from "../pricing";
 import { shopLink } from "../settings";
 import { button, empty, type Fact, facts, heading, link, present, table, toolbar, warningNotes } from "../widgets";
-import { alphabetically, locationName, plural, unitCount } from "../wording";
+import { alphabetically, locationName, orderTitle, plural, unitCount } from "../wording";
 
 export async function slipView(ref: string, shipmentId: string | null) {
   const order = await readOrder(ref);
   const shipment = order.shipments.find(({ id }) => id === shipmentId);
   const units = shipmentId ? (shipment?.lines ?? []) : unshippedUnits(order);
-  const title = `Packing slip for order ${order.id}`;
+  const title = `Packing slip for order ${isolate(order.id)}`;
   const links = make("p", "links", ...present(link("Back to the order", orderPath(ref)), shopLink("order", order.id)));
   if (!units.length) return [heading(title), links, empty(shipmentId ? "This shipment is voided, or does not exist." : "Nothing is left to pack.")];
   const details = facts("particulars", present<Fact>(
-    ["Customer", order.customer],
+    ["Customer", isolate(order.customer)],
     ["Ordered", showTime(order.created_at)],
     shipment ? ["Shipped", showTime(shipment.time)] : ["As of", showTime(Date.now())],
     ["Contents", `${unitCount(units)} on ${plural(units.length, "line")}`],
-    shipment?.reference && ["Tracking number", shipment.reference],
+    shipment?.reference && ["Tracking number", isolate(shipment.reference)],
   ));
+  const warnings = warningNotes([!shipment && refundWarning(order)]);
+  // The warning of a partial refund names an amount.
+  if (!isRefundedInFull(order)) warnings[0]?.classList.add("screen-only");
   return [
     heading(title, toolbar(...(shipment ? [] : actionButtons(orderSubject(order, shipping))), button("Print", () => print()))),
     links,
-    ...warningNotes([!shipment && refundWarning(order)]),
+    ...warnings,
     make("div", "card slip", details, contents(order, units)),
   ];
 }
@@ -41,13 +45,13 @@ function contents(order: Order, units: LineUnits[]) {
   const hasLocations = lines.some((line) => line.location);
   const list = table<OrderLine>([
     ["Units", (line) => count(line.quantity), "number units"],
-    ["SKU", (line) => line.sku, "sku"],
+    ["SKU", (line) => isolate(line.sku), "sku"],
     ["Item", (line) => nameOf(line) ?? ""],
     ["Location", (line) => (hasLocations ? locationName(line.location ?? "") : "")],
     ["Packed", () => make("span", "tick-box"), "number packed"],
   ], lines);
   // A printer repeats a table's footer, so every sheet names its order.
-  list.append(make("tfoot", "", make("tr", "", Object.assign(make("td", "", `Order ${order.id}`), { colSpan: list.rows[0]!.cells.length }))));
+  list.append(make("tfoot", "", make("tr", "", Object.assign(make("td", "", orderTitle(order)), { colSpan: list.rows[0]!.cells.length }))));
   list.classList.remove("wide");
   return list;
 }

@@ -2,6 +2,7 @@
 
 import type { Entry } from "kassa-client";
 import { make } from "../../dom";
+import { isolate } from "../../text";
 import { money } from "../amounts";
 import { orderPath } from "../addresses";
 import { showTime } from "../dates";
@@ -46,8 +47,8 @@ export const statement = (source: List<Entry>["source"], numbers: Column<Entry>[
     columns: [
       ["Event", (entry) => make("div", "", KINDS[entry.kind] ?? entry.kind, make("small", "", detail(entry)))],
       ["Time", (entry) => showTime(entry.time), "time"],
-      ["By", (entry) => entry.actor ?? ""],
-      ["Order", ({ order, cart }) => (order ? link(order.id, orderPath(order.ref)) : (cart ?? ""))],
+      ["By", (entry) => isolate(entry.actor ?? "")],
+      ["Order", ({ order, cart }) => (order ? link(isolate(order.id), orderPath(order.ref)) : isolate(cart ?? ""))],
       ...numbers,
     ],
     ifEmpty: "No entries yet.",
@@ -63,8 +64,8 @@ export function signed(delta: string | null, show: (size: string) => string) {
 function detail({ kind, item, price, reason, shipment_reference }: Entry) {
   if (item) {
     const prices = Object.entries(item.prices).map(([currency, price]) => money(price, currency));
-    return present(item.name, item.for_sale ? "On sale" : "Off sale", ...prices).join(" · ");
+    return present(item.name && isolate(item.name), item.for_sale ? "On sale" : "Off sale", ...prices).join(" · ");
   }
   if (kind === "item.repriced") return money(price!, null);
-  return kind.endsWith(".opened") ? "" : (reason ?? shipment_reference ?? "");
+  return kind.endsWith(".opened") ? "" : isolate(reason ?? shipment_reference ?? "");
 }

@@ -19,11 +19,9 @@ build_old_shop() {
   build "$work/old/$1/examples/shop"
 }
 
-# take_payments NAME [OLD_SHOPS]
+# take_payments [OLD_SHOPS]
 take_payments() {
-  data=$work/$1
-  start_behind_nginx
-  TEST_KASSA_URL=$shop env -C clients/stripe node --test-reporter=spec dist/tests/cards/run.js "${PAYMENTS:-200}" "$data" "$port" "${@:2}"
+  TEST_KASSA_URL=$shop env -C clients/stripe node --test-reporter=spec dist/tests/cards/run.js "${PAYMENTS:-200}" "$data" "$port" "$@"
   "$kassa" audit --data "$data"
   stop
   whole
@@ -31,7 +29,12 @@ take_payments() {
 
 build clients/typescript
 build clients/stripe
-take_payments refusals
+start_behind_nginx
+take_payments
+
+data=$work/second-cluster
+start_behind_nginx
 build_old_shop 0.4.0 72d63d33 examples/shop clients/typescript
-build_old_shop 0.3.0 837e92ad examples/shop
-take_payments old-shops "$work/old"
+# This build reads the cluster's OpenAPI document.
+KASSA_URL=$shop build_old_shop 0.3.0 837e92ad examples/shop
+take_payments "$work/old"

@@ -5,6 +5,7 @@ import os
 import pickle
 import signal
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import httpx
@@ -124,6 +125,28 @@ def test_cancelled_tasks_use_up_no_connection(stub, limit):
         stub.answering.set()
         assert (await kassa.get_item("cup")).sku == "cup"
 
+    asyncio.run(main())
+
+
+@with_each_client
+def test_a_task_may_be_cancelled_at_any_step_of_its_call(stub, is_callers):
+    async def cancel_after(steps):
+        call = asyncio.create_task(kassa.get_item("mug"))
+        for _ in range(steps):
+            await asyncio.sleep(0)
+            time.sleep(0.001)  # noqa: ASYNC251 - the stub's thread gets on, while the loop stays at this step
+        was_running = call.cancel()
+        await asyncio.wait([call])
+        assert (await kassa.get_item("cup")).sku == "cup"
+        return was_running
+
+    async def main():
+        steps = 0
+        while await cancel_after(steps):
+            steps += 1
+
+    http = httpx.AsyncClient(limits=httpx.Limits(max_connections=1)) if is_callers else None
+    kassa = AsyncKassa(stub.url, retry_seconds=0, timeout=10, http_client=http)
     asyncio.run(main())
 
 

@@ -132,7 +132,7 @@ class CallersAsyncClient:
             raise RuntimeError(f"http_client has connections of another event loop or process: {advice}")
         await connections.take_slot(call)
         try:
-            response = await self._http.send(call.build_request(self._http), follow_redirects=False)
+            response = await self._send_in_task_group(call.build_request(self._http))
         finally:
             connections.slots.release()
         if stream := response.extensions.get("network_stream"):
@@ -143,3 +143,20 @@ class CallersAsyncClient:
         await self._http.aclose()
         if connections := _by_client.get(self._http, {}).get(current_host()):
             await connections.lifetime.aclose()
+
+    async def _send_in_task_group(self, request: httpx.Request) -> httpx.Response:
+        """`Task.cancel` would interrupt httpcore while it frees a connection. A task group lets httpcore finish."""
+        outcome: httpx.Response | Exception = httpx.ReadError("the request's task was cancelled")
+
+        async def send(request: httpx.Request) -> None:
+            nonlocal outcome
+            try:
+                outcome = await self._http.send(request, follow_redirects=False)
+            except Exception as error:  # noqa: BLE001 - raised below, without the task group's ExceptionGroup
+                outcome = error
+
+        async with anyio.create_task_group() as group:
+            group.start_soon(send, request)
+        if isinstance(outcome, Exception):
+            raise outcome
+        return outcome

@@ -1,6 +1,7 @@
 // The TypeScript client under what its hosts do to `fetch` and to modules. tests/hosts has the real hosts.
 
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import * as esm from "../../clients/typescript/dist/index.js";
@@ -69,6 +70,27 @@ test("the host's error hides no doubt about a write", async (t) => {
 test("a wrapper of fetch that drops the signal does not hold a call up", { timeout: 60_000 }, async () => {
   for (const fetch of [() => new Promise(() => {}), async () => new Response(new ReadableStream())])
     await assert.rejects(new Kassa({ url, fetch, timeoutMs: 1, retryMs: 0 }).getItem("mug"), /no answer within 1 ms/);
+});
+
+test("many calls may share a signal without a warning of a leak, and leave no listener", async () => {
+  const controller = new AbortController();
+  const { signal } = controller;
+  const kassa = new Kassa({ url, signal, fetch: () => new Promise(() => {}) });
+  const calls = Array.from({ length: 20 }, () => assert.rejects(kassa.getItem("mug"), { name: "AbortError" }));
+  assert.equal(getEventListeners(signal, "abort").length, 1);
+  controller.abort();
+  await Promise.all(calls);
+  assert.deepEqual(getEventListeners(signal, "abort"), []);
+});
+
+test("a page without a cursor sends no reader back to the start", async (t) => {
+  const pageOf = (page) => () => Response.json({ data: [], ...page });
+  const fetch = fetchWith(
+    t,
+    ...[{ has_more: false }, { has_more: true }, { has_more: false, cursor: "b" }].map(pageOf),
+  );
+  const pages = new Kassa({ url, fetch }).follow({ cursor: "a" }, { pollMs: 0 });
+  assert.deepEqual([(await pages.next()).value.cursor, (await pages.next()).value.cursor], ["a", "b"]);
 });
 
 test("https to a port without TLS fails at the first attempt, and leaves no doubt", async (t) => {

@@ -28,11 +28,13 @@ async function through(t, faults) {
 test("a cancelled caller cancels no other", async (t) => {
   const controller = new AbortController();
   const cancel = (...args) => pass(...args, controller.abort());
-  const { kassa } = await through(t, [cancel]);
+  const { kassa, requests } = await through(t, [cancel]);
   const calls = [{ signal: controller.signal }, {}, undefined].map((options, n) =>
     kassa.placeOrder("cancel", `${n}`, purchase, options),
   );
   assert.deepEqual(await outcomesOf(calls), ["OutcomeUnknown", "1", "2"]);
+  const others = requests.map(({ url }) => url).filter((url) => !url.endsWith("/0"));
+  assert.deepEqual(others, ["/v1/orders"]);
 });
 
 test("an argument that the client itself refuses fails only its own call", async (t) => {

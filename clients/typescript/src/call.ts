@@ -5,6 +5,7 @@ import { type Query, queryString, toJson } from "./encoding.js";
 import { OutcomeUnknown, Unavailable } from "./errors.js";
 import { diagnose, isNetworkFailure, mayResendUnseen } from "./hosts.js";
 import { delayOf, type RequestOptions } from "./options.js";
+import { onAbort, pause } from "./waiting.js";
 
 /** A pod may work on a lost write for this long. An earlier repeat could be refused while the first copy succeeds. */
 const IN_DOUBT_WAIT_MS = 2000;
@@ -115,7 +116,7 @@ export class Call {
       controller.signal.addEventListener("abort", () => reject(controller.signal.reason));
     });
     const timer = setTimeout(abort, this.#timeoutMs);
-    signal?.addEventListener("abort", abort);
+    const stopListening = onAbort(signal, abort);
     let response: Response | undefined;
     let text: string;
     try {
@@ -135,7 +136,7 @@ export class Call {
       return { reason, isTemporary, mayHaveArrived: !isUnsent || controller.signal.aborted, cause };
     } finally {
       clearTimeout(timer);
-      signal?.removeEventListener("abort", abort);
+      stopListening();
     }
     return interpret(this, key, response, text);
   }
@@ -166,17 +167,4 @@ const readKey = () => `${performance.timeOrigin}-${performance.now()}-${reads++}
 function startStopwatch(isWrite: boolean): () => number {
   const [monotonicMs, wallMs] = [performance.now(), isWrite ? Date.now() : 0];
   return () => Math.max(performance.now() - monotonicMs, isWrite ? Date.now() - wallMs : 0);
-}
-
-/** Ends early if the signal is aborted. */
-export function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(end, signal?.aborted ? 0 : ms);
-    signal?.addEventListener("abort", end);
-    function end() {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", end);
-      resolve();
-    }
-  });
 }

@@ -1,10 +1,10 @@
 import { brand } from "./brand.js";
-import { pause } from "./call.js";
 import { FeedGap } from "./errors.js";
 import { Operations } from "./generated/operations.js";
 import type { Event, ListEventsQuery } from "./generated/types.js";
 import type { Page } from "./lists.js";
 import { type ClientOptions, delayOf, type FollowOptions, optionsOf, queryOf } from "./options.js";
+import { pause } from "./waiting.js";
 
 const FORKED = "kassa.history.forked";
 /** `has_more` stays true while a shard is down, so the next request waits a moment after an empty page. */
@@ -45,7 +45,7 @@ export class Kassa extends Operations {
       const page = await this.listEvents({ ...start, type, cursor }, options).page({ maxRequests: 1 });
       if (page.truncated && !allowGap)
         throw new FeedGap("the first events are trimmed from the ledger: begin at a later time, or set allowGap");
-      cursor = page.cursor!;
+      cursor = page.cursor ?? cursor!;
       yield { ...page, cursor, forked: page.data.some((event) => event.type === FORKED) };
       if (!page.has_more) await pause(pollDelayMs, signal);
       else if (page.data.length === 0) await pause(EMPTY_PAGE_WAIT_MS, signal);

@@ -32,8 +32,9 @@ export function fitsResult({ method, target, body }: Question, value: Fields): b
     const idsOf = (rows: Fields[]) => JSON.stringify(rows.map(idOf).sort());
     return idsOf(rows) === idsOf([...value.done, ...value.refused.filter(({ problem }) => problem)]);
   }
-  const isPageOf = (fits: (element: Fields) => boolean) =>
-    typeof value.has_more === "boolean" && isList(value.data) && value.data.every(fits);
+  // Without a cursor, the next page would be the first one again.
+  const canGoOn = value.has_more === false || (value.has_more === true && typeof value.cursor === "string");
+  const isPageOf = (fits: (element: Fields) => boolean) => canGoOn && isList(value.data) && value.data.every(fits);
 
   switch (`${collection}/${account === undefined ? "" : "*"}/${part ?? ""}${id === undefined ? "" : "/*"}`) {
     case "items//":

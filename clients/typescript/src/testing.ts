@@ -6,8 +6,8 @@ import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
-import { pause } from "./call.js";
 import { Kassa } from "./client.js";
+import { pause } from "./waiting.js";
 
 const FLAGS = ["--free-ports", "--temporary", "--json", "--until-stdin-closes"];
 const READY_WAIT_MS = 60_000;

@@ -46,7 +46,7 @@ export const MERGING = {
     const merged = await settle(calls.map((call) => call(kassa)));
     assert.deepEqual(requests.map(({ method }) => method).sort(), ["GET", "POST"]);
     assert.ok(merged[0].requestId && merged[4].requestId);
-    const comparable = (it) => (it instanceof Error ? [it.name, it.message, it.problem] : { ...it, reserved: 0 });
+    const comparable = (it) => (it instanceof Error ? [it.name, it.message, it.problem] : it);
     for (const [n, call] of calls.entries())
       assert.deepEqual(comparable(merged[n]), comparable(await call(direct).catch((error) => error)));
   },
@@ -88,7 +88,7 @@ export const MERGING = {
     const { kassa, requests } = await through([]);
     const orders = await Promise.all(["1", "1", "2"].map((order) => kassa.place_order(id, order, purchase(id))));
     assert.deepEqual([orders[0].ref, orders[2].id], [orders[1].ref, "2"]);
-    assert.deepEqual([requests.length, (await direct.get_item(id)).on_hand], [2, 3]);
+    assert.deepEqual([requests.length, (await direct.get_item(id)).available], [2, 3]);
   },
 
   async "the rows of a request that was not served go singly"({ id, through }) {
@@ -111,7 +111,7 @@ export const MERGING = {
       (await buy("3", "4")).map(({ id }) => id),
       ["3", "4"],
     );
-    assert.deepEqual([methodsOf(requests), (await direct.get_item(id)).on_hand], ["POST POST PUT PUT", 1]);
+    assert.deepEqual([methodsOf(requests), (await direct.get_item(id)).available], ["POST POST PUT PUT", 1]);
     assert.ok(requests[2].atMs - requests[1].atMs >= 2000);
   },
 

@@ -17,7 +17,7 @@ import { SCENARIOS, times } from "./scenarios.mjs";
 const PURCHASES = process.env.LONG ? 2000 : 100;
 const KILLS = process.env.LONG ? 9 : 2;
 const BUYERS = 25;
-const PATIENCE_MS = 500_000;
+const PATIENCE_MS = process.env.LONG ? 1_200_000 : 500_000;
 
 const merging = ({ connect, stop }) => ({
   connect: (options) => connect({ ...options, merge: true }),
@@ -81,7 +81,6 @@ test(`${PURCHASES} purchases of each client take effect once, while messages are
   let [begun, kills, killing] = [0, 0, Promise.resolve()];
 
   async function buy(kassa, customer) {
-    await kassa.put_customers([{ id: customer, adjustment: { id: "first", delta: "100", reason: "test" } }]);
     const place = (id, sku) => kassa.place_order(customer, id, { lines: [{ sku, quantity: 1 }], payment: "wallet" });
     const refs = [];
     for (let n = 0; n < PURCHASES / BUYERS; n++) {
@@ -111,9 +110,13 @@ test(`${PURCHASES} purchases of each client take effect once, while messages are
     drivers.map(async ([name, { connect, merges = false }]) => {
       const proxies = await Promise.all(urls.map((url) => startProxy(t, url, faults())));
       const kassa = connect({ url: proxies.map(({ url }) => url), retryMs: 120_000 });
+      const customers = times(BUYERS, (n) => `${name} ${n}`);
+      await kassa.put_customers(
+        customers.map((id) => ({ id, adjustment: { id: "first", delta: "100", reason: "test" } })),
+      );
       const [mirrored, ...bought] = await Promise.all([
         mirror(kassa),
-        ...times(BUYERS, (n) => buy(kassa, `${name} ${n}`)),
+        ...customers.map((customer) => buy(kassa, customer)),
       ]);
       const requests = proxies.flatMap(({ requests }) => requests);
       const single = requests.filter(({ url }) => url.includes("/orders/")).length;

@@ -11,11 +11,6 @@ Json = dict[str, Any]
 
 # In the document, `Order` and `Item` belong to the routes for carts.
 NAMES = {"PlacedOrder": "Order", "ItemAccount": "Item", "ProblemDetails": "Problem", "NewPrice": "ItemSettings"}
-# A string is a decimal if its field's name ends in one of these words. In answers, the document does not say so.
-DECIMALS = {
-    *("amount", "balance", "balances", "delta", "discount", "discounts"),
-    *("price", "prices", "refunded", "refunds", "sales", "tax", "total"),
-}
 
 
 @dataclass(frozen=True)
@@ -134,7 +129,7 @@ class Document:
             # A later release may answer with more values.
             case "string" if "enum" in schema and not is_answer:
                 return Type("enum", values=tuple(filter(None, schema["enum"])))
-            case "string" if field_name.split("_")[-1] in DECIMALS:
+            case "string" if schema.get("format") == "money":
                 return Type("decimal")
             case "string" if schema.get("format") in ("date", "date-time"):
                 return Type(schema["format"])

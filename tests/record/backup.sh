@@ -7,6 +7,8 @@ archive=$(realpath "$2")
 port=${3:-22000}
 # shellcheck source=tests/record/commerce.sh
 . "$(dirname "$0")/commerce.sh"
+# shellcheck source=tests/record/corrections.sh
+. "$(dirname "$0")/corrections.sh"
 work=$(mktemp -d)
 trap 'kill "$pod"; wait; rm -rf "$work"' EXIT
 cd "$work"
@@ -44,7 +46,8 @@ trade() {
   send POST "payment/pay/c$1/$cart/7.5"
   send POST "orders/checkout/$cart"
   printf '%s\ttrue\n' "$cart" >>carts.tsv
-  if has_commerce; then trade_with_tax "$1"; fi
+  if has_level 3; then trade_with_tax "$1"; fi
+  if has_level 4; then correct_orders "$1"; fi
 }
 
 trade 5 >/dev/null

@@ -3,7 +3,7 @@
 # The caller defines `v1` and `v1_again`, as purchases.sh does.
 # shellcheck disable=SC2154 # The caller sets `kassa`.
 
-has_commerce() { [[ $("$kassa" --version) =~ highest\ cluster\ level\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 3 ]; }
+has_level() { [[ $("$kassa" --version) =~ highest\ cluster\ level\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge "$1" ]; }
 
 # trade_with_tax SUFFIX: one of everything, under ids that end in the suffix.
 trade_with_tax() {

@@ -10,11 +10,14 @@ scripts=$(realpath "$(dirname "$0")")
 . "$scripts/purchases.sh"
 # shellcheck source=tests/record/commerce.sh
 . "$scripts/commerce.sh"
+# shellcheck source=tests/record/corrections.sh
+. "$scripts/corrections.sh"
 
 CASES=(stopped killed checkpoints checkpoints-killed other-protocols other-protocols-killed blocking blocking-killed
   replaced-disk five-pods one-pod)
 if has_command scale; then CASES+=(scaled); fi
 if has_command trim; then CASES+=(holds-open holds-due); fi
+if has_flag up --zones; then CASES+=(zones); fi
 
 # The load checks out the first ORDERS orders of a batch, which name the first BUYERS users and items.
 ORDERS=300 BUYERS=10
@@ -262,6 +265,7 @@ record() {
     one-pod) pods=1 flags=(--pods 1) ;;
     *killed) flags=(--no-restart) ;;
     holds-*) pods=5 flags=(--pods 5 --payment-pods 3 --stock-pods 3 --no-restart) ;;
+    zones) pods=4 flags=(--pods 4 --zones 3) ;;
   esac
   case $1 in
     holds-open) shift_clocks +36500d ;;
@@ -274,10 +278,10 @@ record() {
     files+=(purchases)
     trim_ledger
     trade
-    if has_commerce; then
-      trade_with_tax ''
-      read_commerce
-    fi
+    if has_level 3; then trade_with_tax ''; fi
+    if has_level 4; then correct_orders ''; fi
+    if has_level 3; then read_commerce; fi
+    if has_level 4; then read_corrections; fi
   fi
   fill_shop
   case $1 in

@@ -98,7 +98,11 @@ fn check(archive: &Recorded) {
         assert_same_as_export(cluster.up.port, kassa().args(EXPORT).arg("--data").arg(&cluster.up.data));
         readers::webhooks_go_on(&cluster);
         if !is_at_level_2 {
-            purchases::old_orders_are_shipped_and_refunded(&cluster);
+            let is_at_level_3 = archive.name.starts_with("837e92ad/");
+            purchases::old_orders_are_shipped_and_refunded(
+                &cluster,
+                if is_at_level_3 { "8.58" } else { "0" },
+            );
         }
     }
 }

@@ -89,10 +89,11 @@ pub fn outbox_drains_and_holds_end(cluster: &Cluster) {
     item_has(paid + held, 0).unwrap();
 }
 
-/// Goes on with the orders of `tests/record/commerce.sh` after the upgrade. Of two equal orders, level 3 has refunded one's book.
-pub fn old_orders_are_shipped_and_refunded(cluster: &Cluster) {
+/// Goes on with the orders of `tests/record/commerce.sh` after the upgrade. Of two equal orders, the release has refunded one's
+/// book, with `released_tax`.
+pub fn old_orders_are_shipped_and_refunded(cluster: &Cluster, released_tax: &str) {
     let refund = json!({"lines": [{"line": 0, "quantity": 1}], "amount": "99", "reason": "worn"});
-    for (order, tax) in [("taxed", "8.58"), ("unrefunded", "0")] {
+    for (order, tax) in [("taxed", released_tax), ("unrefunded", "0")] {
         let path = format!("customers/eve/orders/{order}/refunds/book");
         let answer = cluster.gives("PUT", &path, refund.clone(), json!({"state": "paid"}));
         assert_eq!(answer["refunds"][0]["tax"], tax, "{answer}");

@@ -5,7 +5,7 @@
 //!
 //! `types` lists the types. `schema` traces them with `qualified` names, `samples` makes golden bytes of them, and `sources`
 //! finds those that the list lacks. `records` has what the machines write, and what every pod must derive alike.
-//! `purchases` has the same for cluster levels 2 and 3.
+//! `purchases` has the same for cluster levels 2 to 4.
 
 mod purchases;
 mod qualified;
@@ -73,6 +73,11 @@ fn commands_of_level_2_write_the_released_records() {
 #[test]
 fn commands_of_level_3_write_the_released_records() {
     assert_unchanged("commerce.txt", &purchases::commerce::lines());
+}
+
+#[test]
+fn commands_of_level_4_write_the_released_records() {
+    assert_unchanged("corrections.txt", &purchases::corrections::lines());
 }
 
 /// A new field without a default fails here: a pod of the release does not send it.

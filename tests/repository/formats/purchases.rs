@@ -3,6 +3,7 @@
 //! Steps are numbered, so add new ones at the end of `lines`.
 
 pub mod commerce;
+pub mod corrections;
 
 use super::records::{Script, batch, changes, money, receipt, txn};
 use kassa_contract::ledger::LedgerTime;

@@ -33,7 +33,7 @@ pub fn lines() -> Vec<String> {
 }
 
 impl Shop {
-    fn open_a_warehouse(&mut self) {
+    pub(super) fn open_a_warehouse(&mut self) {
         let (prices, locations) = (Some([(EUR, money("10"))].into()), ["north".into()].into());
         let row = ItemRow { sku: "tea".into(), keeps_price: true, prices, locations, ..Default::default() };
         self.stock.apply(stock::Command::Put { key: OpId(6), row: row.into() });
@@ -47,7 +47,7 @@ impl Shop {
     }
 
     /// Transaction `n` holds `n` units of tea with tax, and postage without.
-    fn hold(&mut self, n: u64, id: &str, replaces: Option<&str>) {
+    pub(super) fn hold(&mut self, n: u64, id: &str, replaces: Option<&str>) {
         let tea = PurchaseLine {
             sku: "tea".into(),
             quantity: n,
@@ -109,7 +109,7 @@ impl Shop {
     }
 
     /// Applies the command, and brings its deliveries to stock.
-    fn decide(&mut self, command: Command) {
+    pub(super) fn decide(&mut self, command: Command) {
         self.payment.apply(command);
         if !self.queue().is_empty() {
             self.stock.apply(stock::Command::Deliver { payment: ShardNo(3), deliveries: self.queue() });

@@ -46,6 +46,10 @@ pub fn run(args: &AuditArgs) -> anyhow::Result<Exit> {
         Some(url) => kassa_maintenance::backup::audit::run(Location::parse(url)?, at()?, period)?,
         None => LiveBooks::connect(&args.cluster)?.audit(period)?,
     };
-    print::line(&if args.json { verdict::as_json(&verdict) } else { verdict::as_text(&verdict) });
+    if args.json {
+        print::line(&verdict::as_json(&verdict));
+    } else {
+        print::prose(&verdict::as_text(&verdict));
+    }
     Ok(if verdict.is_clean() { Exit::Done } else { Exit::Wrong })
 }

@@ -11,7 +11,7 @@ use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderName, UnitsByAccount};
 use kassa_contract::print;
 use kassa_contract::request::ItemId;
-use kassa_contract::text::escape;
+use kassa_contract::text::quote;
 use kassa_maintenance::data;
 use kassa_maintenance::recover::{self, Summary, TruncatedLog};
 use kassa_protocols::ids::{Module, PodId};
@@ -57,7 +57,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     };
     print::line(&describe_sources(&summary));
     print::line(&describe_losses(&summary.missing, truncated.as_deref()));
-    describe(&summary.repairs).iter().for_each(|line| print::line(line));
+    describe(&summary.repairs).iter().for_each(|line| print::prose(line));
     print::line(&data::next_step(&args.into));
     Ok(Exit::Done)
 }
@@ -185,7 +185,7 @@ fn describe(repairs: &Repairs) -> Vec<String> {
 }
 
 fn describe_order(OrderName { customer, id }: &OrderName) -> String {
-    format!("  order \"{}\" of customer \"{}\"", escape(&id.0), escape(&customer.0))
+    format!("  order {} of customer {}", quote(&id.0), quote(&customer.0))
 }
 
 fn describe_hold(Uncovered { order, item, wallet_part, currency }: &Uncovered) -> String {
@@ -199,7 +199,7 @@ fn describe_hold(Uncovered { order, item, wallet_part, currency }: &Uncovered) -
 
 fn account(id: &ItemId) -> String {
     match split_account(&id.0) {
-        (sku, "") => format!("item \"{}\"", escape(sku)),
-        (sku, location) => format!("item \"{}\" at \"{}\"", escape(sku), escape(location)),
+        (sku, "") => format!("item {}", quote(sku)),
+        (sku, location) => format!("item {} at {}", quote(sku), quote(location)),
     }
 }

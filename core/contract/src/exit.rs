@@ -1,6 +1,6 @@
 //! Ends the process with a message on stderr, without running destructors.
 
-use crate::text::escape_lines;
+use crate::text::escape_prose;
 use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 
@@ -34,5 +34,5 @@ pub fn refused(why: &str) -> ! {
 /// Writes one line to stderr, with control characters escaped. Unlike `eprintln!`, it does not panic if stderr is a
 /// closed pipe or a file on a full disk.
 pub fn say(what: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "kassa: {}", escape_lines(what));
+    let _ = writeln!(std::io::stderr().lock(), "kassa: {}", escape_prose(what));
 }

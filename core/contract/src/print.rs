@@ -1,6 +1,6 @@
 //! Writes the output of commands to stdout.
 
-use crate::text::escape_lines;
+use crate::text::{escape_lines, escape_prose};
 use std::io::{Error, ErrorKind, Write};
 use std::sync::OnceLock;
 
@@ -14,6 +14,11 @@ const CLEAR: &str = "\x1b[H\x1b[2J\x1b[3J";
 /// reports it later.
 pub fn line(text: &str) {
     write_line(&escape_lines(text));
+}
+
+/// Like [`line()`], for sentences that quote users' text. It may add invisible marks of direction, so it is not for JSON.
+pub fn prose(text: &str) {
+    write_line(&escape_prose(text));
 }
 
 /// Like [`line()`], but clears the terminal first.

@@ -69,7 +69,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<Exit> {
         return Ok(Exit::Done);
     };
     let Summary { cluster_id, config: config @ Config { pods, shards, .. }, verdict, .. } = &summary;
-    print::line(&(describe(&summary) + &verdict::as_text(verdict)));
+    print::prose(&(describe(&summary) + &verdict::as_text(verdict)));
     let shown = into.display();
     print::line(&format!(
         "restored into {shown} as cluster {cluster_id}, with {pods} pods and {shards} shards"
@@ -104,10 +104,9 @@ fn describe(Summary { completed, returned, holds, hold_count, carts_as_of, .. }:
         ));
     }
     lines.extend(holds.iter().map(|order| {
-        let (customer, id) =
-            (text::escape(order.name.customer.as_str()), text::escape(order.name.id.as_str()));
+        let (customer, id) = (text::quote(order.name.customer.as_str()), text::quote(order.name.id.as_str()));
         format!(
-            "  order \"{id}\" of \"{customer}\": {}{}, until {}",
+            "  order {id} of {customer}: {}{}, until {}",
             order.total,
             order.currency.map(|currency| format!(" {currency}")).unwrap_or_default(),
             shapes::time(order.expires_at.unwrap_or_default())

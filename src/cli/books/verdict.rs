@@ -57,9 +57,11 @@ pub fn as_text(verdict: &Verdict) -> String {
         lines.push("the books cannot be read".to_owned());
         return lines.join("\n");
     }
-    lines.extend(wrong.iter().map(|(it, problem)| {
-        format!("{} \"{}\": {}", it.r#type, text::escape(&it.id), text::escape(problem))
-    }));
+    lines.extend(
+        wrong
+            .iter()
+            .map(|(it, problem)| format!("{} {}: {}", it.r#type, text::quote(&it.id), text::escape(problem))),
+    );
     lines.extend((*unnamed > 0).then(|| format!("and {unnamed} more findings")));
     lines.push(format!(
         "read {entries} entries of {items} items and {customers} customers, with {checkouts} checkouts"

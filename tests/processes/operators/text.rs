@@ -40,6 +40,18 @@ fn names_of_token_files_are_escaped_in_the_list_the_log_and_the_findings() {
     }
 }
 
+#[test]
+fn right_to_left_text_keeps_its_place_in_a_message_and_json_gets_no_mark() {
+    let dir = scratch();
+    let file = dir.path().join("prices.csv");
+    std::fs::write(&file, "sku,מחיר\nA,אבג\nدبي 2,5\n").unwrap();
+    let flags = ["--dry-run", "--print", "--skip-bad-rows", "--column=price=מחיר"];
+    let said = run(kassa().arg("import").arg(file).args(flags)).all();
+    // Without the first mark, the column's name and the cell would swap places.
+    assert!(said.contains("column \"מחיר\": \u{200e}\"אבג\" \u{200e}is not a number"), "{said}");
+    assert!(said.contains(r#"{"sku":"دبي 2","price":"5","stock":null}"#), "{said}");
+}
+
 /// Gives the address of a server that answers every request alike.
 fn server(status: u16, body: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

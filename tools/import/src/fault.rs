@@ -1,6 +1,6 @@
 //! The errors found in a file, each with its row and column if known.
 
-use kassa_contract::text::escape;
+use kassa_contract::text;
 use std::{fmt, io};
 
 /// The most faults that are shown. A wrong column makes every row wrong, and the first faults are enough to see that.
@@ -95,14 +95,12 @@ impl From<Fault> for Faults {
     }
 }
 
-/// Quotes, escapes and shortens text from the file, for a message of one line. As in JSON, a quotation mark gets a backslash,
-/// so that the text cannot pass for a part of the sentence.
-pub fn quote(text: &str) -> String {
-    let (shown, ellipsis) = match text.char_indices().nth(QUOTED_CHARS_MAX) {
-        Some((end, _)) => (&text[..end], "…"),
-        None => (text, ""),
-    };
-    format!("\"{}{ellipsis}\"", escape(&shown.replace('\\', r"\\").replace('"', r#"\""#)))
+/// Quotes, escapes and shortens text from the file, for a message of one line.
+pub fn quote(cell: &str) -> String {
+    match cell.char_indices().nth(QUOTED_CHARS_MAX) {
+        Some((end, _)) => text::quote(&format!("{}…", &cell[..end])),
+        None => text::quote(cell),
+    }
 }
 
 /// Formats a count with its noun, as in "1 item" or "2 items".

@@ -80,6 +80,9 @@ export function checkSettings(settings: Settings): void {
   if (!/^whsec_\S+$/.test(webhookSecret)) {
     throw new SetupError("STRIPE_WEBHOOK_SECRET must be the webhook's secret (whsec_…), which `stripe listen` prints.");
   }
+  if (typeof settings.orders !== "object" || settings.orders === null) {
+    throw new SetupError('`orders` must be the metadata of the orders to settle, such as { channel: "web" }.');
+  }
   checkStripeUrl(stripeUrl);
   const waits = { RECONCILE_SECONDS: reconcileSeconds, STRIPE_POLL_SECONDS: stripePollSeconds };
   for (const [name, seconds] of Object.entries(waits)) {

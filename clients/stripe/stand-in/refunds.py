@@ -24,7 +24,7 @@ def create(payment_intent: str = "", amount: str | None = None, metadata: object
     if not is_refundable and "refusal in a dispute" not in broken:
         raise UserError(400, "The charge has been charged back.", {"code": "charge_disputed"})
     refunds = by_charge[intent.latest_charge.id]
-    left = intent.amount_received - sum(it.amount for it in refunds if it.status == "succeeded")
+    left = intent.amount_received - sum(it.amount for it in refunds if it.status in ("succeeded", "pending"))
     if int(amount or left) > left and "refund limit" not in broken:
         raise UserError(400, "The refund is more than what is left of the charge.")
     refund = Refund(payment_intent=intent.id, amount=amount or left, metadata=None if "labels" in broken else metadata)
@@ -37,7 +37,8 @@ def create(payment_intent: str = "", amount: str | None = None, metadata: object
 
 
 def end(refund: Any, status: str, reason: str) -> None:
-    refund.status, refund.failure_reason = status, reason
+    refund.status = status
+    setattr(refund, "pending_reason" if status == "pending" else "failure_reason", reason)
     report("refund.failed" if status == "failed" else "refund.updated", refund)
 
 
@@ -50,7 +51,7 @@ def list_all(url: str, charge: str | None = None, payment_intent: str | None = N
 
 
 async def end_refund(request: web.Request) -> web.Response:
-    """For tests: a refund that has succeeded becomes `failed` or `canceled`."""
+    """For tests: a refund gets another status, such as `failed` or `canceled`."""
     end(Refund._api_retrieve(request.match_info["id"]), request.match_info["status"], (await request.json())["reason"])
     return web.Response()
 

@@ -79,6 +79,21 @@ describe("a payment", () => {
     assert.equal((await kassa.getOrderByRef(held.order.ref)).state, "held");
   });
 
+  test("is cancelled if its hold has ended, although the hold names it", async () => {
+    const { sku, customer, order: first, payment } = await hold();
+    const purchase = {
+      ...TERMS,
+      lines: [{ sku, quantity: 2 }],
+      wallet_amount: "2",
+      replaces: first.id,
+      reference: payment,
+    };
+    const { ref } = await kassa.placeOrder(customer, "2", purchase);
+    await stripe.paymentIntents.update(payment, { metadata: { kassa_order: ref } });
+    await kassa.releaseOrderByRef(ref);
+    assert.deepEqual([await settle(payment), await statusOf(payment)], [[], "canceled"]);
+  });
+
   test("is left alone if its order is another program's, or if it names no order", async () => {
     const { order, payment } = await hold({ metadata: { channel: "invoice" } });
     for (const id of [payment, await authorize(order, { metadata: {} }), "pi_unknown", "../refunds"]) {
@@ -299,6 +314,27 @@ describe("a refund in kassa", () => {
     }
   });
 
+  test("is listed while Stripe's balance is too low to pay it", async () => {
+    const { order, payment } = await sell();
+    await refund(order, "first", { amount: "3" });
+    await settle(payment);
+    const sent = (await refundsAtStripe(payment))[0]!;
+    await failRefund(sent, "pending", "insufficient_funds");
+    assert.deepEqual(await settle(payment), ["refund_pending 3"]);
+    await failRefund(sent, "succeeded");
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [300]]);
+  });
+
+  test("that is blocked stays listed if a restore loses it", async (t) => {
+    const { order, payment } = await sell();
+    const backup = await kassa.getOrderByRef(order.ref);
+    await refund(order, "first", { amount: "3" });
+    t.mock.method(cards.stripe.refunds, "create", refusal);
+    await cards.settle(payment);
+    t.mock.method(cards.kassa, "getOrderByRef", async () => backup);
+    assert.match(await textOf(payment), /A refund of 3 was not sent to the card, and the order has lost it/);
+  });
+
   test("that fails with a wallet's part is left to staff, whose steps repay the card's part exactly", async () => {
     const { customer, order, payment } = await sell();
     await refund(order, "all", { unshipped: true });
@@ -437,6 +473,21 @@ describe("a withdrawal", () => {
     assert.deepEqual(await settle(payment), ["dispute_partly_won 4"]);
     await refund(order, "exact", { settled: true, amount: "4.05", reference });
     assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["voided", "4.05"]]);
+  });
+
+  test("in another currency is listed, and no guess is recorded, if it is partly won before its record or after a refund", async () => {
+    for (const [refunded, records] of [
+      [false, []],
+      [true, ["0", "5"]],
+    ] as const) {
+      const { order, payment } = await sellAndShip();
+      if (refunded) await refund(order, "first", { amount: "3" }).then(() => settle(payment));
+      const dispute = await inquire(payment, 800);
+      await advanceDispute(dispute, "needs_response", -690, "gbp");
+      if (refunded) await settle(payment);
+      await advanceDispute(dispute, "lost", 345, "gbp");
+      assert.deepEqual([await settle(payment), await recordsOf(order)], [["dispute_partly_won 4"], records]);
+    }
   });
 
   test("of refunded money is recorded as far as it fits, and in full once that refund fails", async () => {

@@ -20,6 +20,10 @@ export interface Systems {
 export const isOurs = ({ orders }: Systems, { metadata }: Order): boolean =>
   Object.entries(orders).every(([key, value]) => metadata[key] === value);
 
+/** Whether `correctOrder` made this record, and so left its tax to kassa's default. */
+export const isAutomatic = ({ id, reference }: Refund): boolean =>
+  id.startsWith(`${reference}-`) && /^\d+$/.test(id.slice(`${reference}-`.length));
+
 export const sum = (amounts: number[]): number => amounts.reduce((total, amount) => total + amount, 0);
 
 export const listRefunds = (stripe: Stripe, payment: string): Promise<Stripe.Refund[]> =>

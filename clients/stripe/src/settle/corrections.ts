@@ -40,7 +40,7 @@ function* correctionsOf(kassa: Kassa, books: Books): Generator<() => Promise<unk
     // The customer may have spent the wallet's part. A void would then succeed only later, perhaps from the credit with which staff have repaid.
     if (record.wallet_amount === "0") yield voiding(record, "Stripe could not pay the card");
   }
-  const withdrawals = withdrawalsOf(books);
+  const withdrawals = withdrawalsOf(books).filter(({ estimate }) => estimate === undefined);
   for (const { id, amount } of withdrawals) {
     const newest = books.recordsOf(id).findLast(({ voided }) => !voided);
     if (newest && books.settledFor(id) > amount) yield voiding(newest, MONEY_RETURNED);
@@ -60,7 +60,3 @@ export function isLeftToStaff(books: Books, withdrawal: string): boolean {
   const newest = voids.toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time)).at(-1);
   return newest !== undefined && newest.reason !== MONEY_RETURNED;
 }
-
-/** Whether `correctOrder` made this record, and so left its tax to kassa's default. */
-export const isAutomatic = ({ id, reference }: Refund): boolean =>
-  id.startsWith(`${reference}-`) && /^\d+$/.test(id.slice(`${reference}-`.length));

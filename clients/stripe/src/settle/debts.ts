@@ -7,8 +7,8 @@ import { coinOf } from "../currencies.js";
 import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
-import { type Matter, matterIn } from "./matters.js";
-import { blockOf } from "./refunds.js";
+import { type Matter, matterIn, matterOfOrder } from "./matters.js";
+import { blockOf, lostBlocks } from "./refunds.js";
 import { disputesOf } from "./withdrawals.js";
 
 /** A refund that has not reached the card. */
@@ -38,6 +38,24 @@ export function* debtMatters(books: Books): Generator<Matter> {
     else unused.splice(repayment, 1);
   }
   yield* unitsOwed(books, debts, unused);
+  for (const { key, amount = "0", cause } of lostBlocks(books)) {
+    yield matterOfOrder(books.order, books.payment.id, amount, {
+      kind: "refund_owed",
+      about: key,
+      problem: `A refund of ${amount} was not sent to the card, and the order has lost it, as in a restore. ${cause}`,
+      nextStep: "If the customer has not got the money in another way, refund it again. Then dismiss this matter.",
+    });
+  }
+  for (const { id, amount, status, pending_reason } of books.refunds) {
+    // Other pending refunds end by themselves.
+    if (status !== "requires_action" && !(status === "pending" && pending_reason === "insufficient_funds")) continue;
+    yield matterIn(books, amount, {
+      kind: "refund_pending",
+      about: id,
+      problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which asks for an action"}.`,
+      nextStep: "See to that in Stripe's dashboard. Repay nothing by hand, because Stripe may still pay this refund.",
+    });
+  }
 }
 
 function isAfter({ order }: Books, record: Refund, debt: Debt): boolean {

@@ -2,8 +2,7 @@
 
 import { coinOf } from "../currencies.js";
 import { quote } from "../text.js";
-import { type Books, sum } from "./books.js";
-import { isAutomatic } from "./corrections.js";
+import { type Books, isAutomatic, sum } from "./books.js";
 import { type Matter, matterIn } from "./matters.js";
 import { withdrawalsOf } from "./withdrawals.js";
 

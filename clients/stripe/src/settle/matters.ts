@@ -8,6 +8,7 @@ import type { Books } from "./books.js";
 export const MATTER_KINDS = [
   "refund_unpaid",
   "refund_owed",
+  "refund_pending",
   "refund_mismatch",
   "withdrawal_unrecorded",
   "dispute_partly_won",

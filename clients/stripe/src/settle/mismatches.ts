@@ -62,7 +62,7 @@ function* unrecordedWithdrawals(books: Books): Generator<Matter> {
         kind: "dispute_partly_won",
         about: id,
         problem: `A part of dispute ${id} has come back, in another currency. About ${books.format(estimate)} stay withdrawn, and the order records ${books.format(amount - missing)}.`,
-        nextStep: `Look up the exact amount at Stripe. Void the dispute's settled refund, and record that amount as settled, with the reference ${id}.`,
+        nextStep: `Look up the exact amount at Stripe. If the order has that amount, dismiss this matter. Otherwise void the dispute's settled refunds, and record the amount as settled, with the reference ${id}.`,
       });
     } else if (missing > 0) {
       yield matterIn(books, missing, {

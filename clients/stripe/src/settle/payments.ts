@@ -68,12 +68,12 @@ async function settleOnce(systems: Systems, id: string): Promise<Settlement | un
     // The order may have been captured for this very payment.
     if (isRightAmount && order.state === "paid" && order.reference === null)
       return strayPayment(stripe, payment, order);
-    payment = isRightAmount && order.reference === id ? await captureCard(stripe, id) : await cancel(stripe, id);
+    payment = isRightAmount && isPaidBy(order, id) ? await captureCard(stripe, id) : await cancel(stripe, id);
     // Another call may have captured the order after it was read here.
-    if (payment.status === "succeeded" && order.reference !== id) return undefined;
+    if (payment.status === "succeeded" && !isPaidBy(order, id)) return undefined;
   }
 
-  if (order.reference !== id || order.state !== "paid") return strayPayment(stripe, payment, order);
+  if (!isPaidBy(order, id)) return strayPayment(stripe, payment, order);
   if (payment.status === "canceled") return { outcome: "canceled", matters: await undoSale(kassa, order, id) };
   if (payment.status !== "succeeded") {
     // Only `succeeded` and `canceled` are final. A declined capture may leave the payment open for another card, so close such a payment.
@@ -88,6 +88,9 @@ async function settleOnce(systems: Systems, id: string): Promise<Settlement | un
   if (!books || (await correctOrder(kassa, books)) || (await payRefunds(systems, books, readAtMs))) return undefined;
   return { outcome: "paid", matters: [...debtMatters(books), ...mismatchMatters(books), ...goodsMatters(books)] };
 }
+
+/** A shop may give a hold its `reference` in advance, so that alone proves nothing. */
+const isPaidBy = ({ state, reference }: Order, payment: string) => state === "paid" && reference === payment;
 
 /** Returns the order after the end of its hold. Its `reference` tells whether this payment has won. */
 async function captureOrder(kassa: Kassa, ref: string, reference: string): Promise<Order> {

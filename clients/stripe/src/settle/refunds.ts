@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import type { Refund } from "kassa-client/exact";
 import { isRefusedByStripe } from "../stripe.js";
-import { quote } from "../text.js";
+import { escapeInvisible, quote } from "../text.js";
 import type { Books, Systems } from "./books.js";
 import { mismatchesOf } from "./mismatches.js";
 import { withdrawalsOf } from "./withdrawals.js";
@@ -16,16 +16,32 @@ import { withdrawalsOf } from "./withdrawals.js";
 const WAIT_MAX_MS = 24 * 3600 * 1000;
 /** A process that was suspended must not pay by what it read before. */
 const BOOKS_AGE_MAX_MS = 60_000;
+const MARK_PREFIX = "kassa_blocked_";
 /** Stripe allows 40 characters in a key of metadata, and 500 in a value. */
 const [MARK_KEY_LENGTH, MARK_VALUE_LENGTH] = [40, 400];
 
 /** A record's id may have characters that a header or a key of metadata cannot carry. */
 const hashOf = (id: string) => createHash("sha256").update(id).digest("hex");
-const markOf = ({ id }: Refund) => `kassa_blocked_${hashOf(id)}`.slice(0, MARK_KEY_LENGTH);
+const markOf = ({ id }: Refund) => (MARK_PREFIX + hashOf(id)).slice(0, MARK_KEY_LENGTH);
+
+/** A mark begins with the record's amount, in case a restore loses the record. */
+function parseMark(text: string): { amount?: string; cause: string } {
+  const [, amount, cause = text] = text.match(/^([\d.]+): (.*)$/s) ?? [];
+  return { amount, cause: escapeInvisible(cause) };
+}
 
 /** Why the record is blocked, if it is and Stripe has no refund for it. */
-export const blockOf = (books: Books, record: Refund): string | undefined =>
-  books.sentFor(record.id).length === 0 ? books.payment.metadata[markOf(record)] : undefined;
+export function blockOf(books: Books, record: Refund): string | undefined {
+  const mark = books.payment.metadata[markOf(record)];
+  return mark && books.sentFor(record.id).length === 0 ? parseMark(mark).cause : undefined;
+}
+
+/** The marks whose records the order lacks. */
+export function lostBlocks({ payment, order }: Books): { key: string; amount?: string; cause: string }[] {
+  return Object.entries(payment.metadata)
+    .filter(([key]) => key.startsWith(MARK_PREFIX) && !order.refunds.some((record) => markOf(record) === key))
+    .map(([key, text]) => ({ key, ...parseMark(text) }));
+}
 
 /**
  * Pays or blocks each record that Stripe does not have yet, and returns whether the books must be read again.
@@ -38,7 +54,7 @@ export async function payRefunds(systems: Systems, books: Books, readAtMs: numbe
     if (Math.abs(Date.now() - readAtMs) > BOOKS_AGE_MAX_MS) return true;
     const obstacle = doubtAbout(books, record) ?? (await refundCard(systems, books, record));
     if (obstacle === undefined) continue;
-    const metadata = { [markOf(record)]: [...obstacle].slice(0, MARK_VALUE_LENGTH).join("") };
+    const metadata = { [markOf(record)]: [...`${record.amount}: ${obstacle}`].slice(0, MARK_VALUE_LENGTH).join("") };
     await systems.stripe.paymentIntents.update(books.payment.id, { metadata });
     // Another worker may have paid the record just before.
     return true;
@@ -58,10 +74,13 @@ function doubtAbout(books: Books, record: Refund): string | undefined {
   if (mismatchesOf(books).some(({ paid, recorded }) => paid > recorded)) {
     return "The card has got a refund that the order lacks, which may be the same money.";
   }
-  const isCreditInstead = ({ lines, amount, wallet_amount }: Refund) =>
-    lines.length === 0 && wallet_amount === amount && [record.amount, record.external_amount].includes(amount);
-  if (records.slice(position + 1).some(isCreditInstead)) {
-    return "The wallet got the same amount while this refund waited.";
+  const isPaidInstead = ({ lines, amount, external_amount, voided }: Refund) =>
+    !voided &&
+    lines.length === 0 &&
+    external_amount === "0" &&
+    [record.amount, record.external_amount].includes(amount);
+  if (records.slice(position + 1).some(isPaidInstead)) {
+    return "The same amount was given as store credit, or recorded as settled, while this refund waited.";
   }
   if (Date.now() - Date.parse(record.time) > WAIT_MAX_MS) {
     return "The refund has waited for more than a day, and may have been paid in another way.";

@@ -53,7 +53,8 @@ export async function strayPayment(
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {
-  if (!order) return "kassa does not have its order";
+  if (!order)
+    return "kassa does not have its order. The order may be lost in a restore, or be in another cluster, which then owns this payment";
   if (order.state !== "paid") return `the order is ${order.state}`;
   if (order.reference === null) return "the order was captured without a reference, perhaps for this payment";
   if (order.reference === payment.id) return "the order has another currency";

@@ -2,7 +2,7 @@
 
 import type Stripe from "stripe";
 import { hasFailed, kassaIdOf } from "../stripe.js";
-import { type Books, sum } from "./books.js";
+import { type Books, isAutomatic, sum } from "./books.js";
 
 /** The share of a converted amount that may be due to a change of the exchange rate while a dispute is open. */
 const RATE_DRIFT_MAX = 0.1;
@@ -14,7 +14,7 @@ export interface Withdrawal {
   /** How much a dispute has taken and given back. */
   returned: number;
   reason: string;
-  /** Set if only staff can tell the amount. Until they do, `amount` is the whole dispute. */
+  /** Set if only staff can tell the amount. Until they do, `amount` is the whole dispute, and the order is not corrected. */
   estimate?: number;
 }
 
@@ -36,21 +36,23 @@ function ofRefund(refund: Stripe.Refund): Withdrawal {
 function ofDispute(books: Books, dispute: Stripe.Dispute): Withdrawal {
   const { id, currency, status, balance_transactions: transactions } = dispute;
   const taken = transactions.filter(({ amount }) => amount < 0).map(({ amount }) => -amount);
+  const given = transactions.filter(({ amount }) => amount > 0);
   const withheld = -sum(transactions.map(({ amount }) => amount));
   const costing = (exact: number): Withdrawal => {
     const amount = books.toStripe(books.toKassa(Math.max(exact, 0)));
-    const returned = taken.length < transactions.length ? Math.max(dispute.amount - amount, 0) : 0;
+    const returned = given.length > 0 ? Math.max(dispute.amount - amount, 0) : 0;
     return { id, amount, returned, reason: `disputed: ${dispute.reason}` };
   };
   if (!taken[0] || transactions.every((it) => it.currency === currency)) return costing(withheld);
 
   // The account has another currency, and each transaction has the exchange rate of its day.
   const share = withheld / taken[0];
-  const isLastTaken = taken.length > transactions.length - taken.length;
+  const isLastTaken = taken.length > given.length;
   if (isLastTaken && share >= 1 - RATE_DRIFT_MAX) return costing(dispute.amount);
   // Stripe leaves a partly won dispute `lost`. A won dispute that goes to appeal changes its status, and moves no money.
   if (!isLastTaken && (status === "won" || (status !== "lost" && share <= RATE_DRIFT_MAX))) return costing(0);
-  const recorded = books.settledFor(id);
-  if (recorded > 0 && recorded < dispute.amount) return costing(recorded);
-  return { ...costing(dispute.amount), estimate: Math.max(Math.round(share * dispute.amount), 0) };
+  const [recorded, estimate] = [books.settledFor(id), Math.max(Math.round(share * dispute.amount), 0)];
+  const isByStaff = recorded > 0 && books.recordsOf(id).every((record) => record.voided || !isAutomatic(record));
+  if (isByStaff && Math.abs(recorded - estimate) <= RATE_DRIFT_MAX * dispute.amount) return costing(recorded);
+  return { ...costing(dispute.amount), estimate };
 }

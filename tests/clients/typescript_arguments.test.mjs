@@ -60,8 +60,7 @@ test("a time limit is used, or refused", async () => {
     assert.equal((await new Kassa({ url, fetch: slow, timeoutMs, retryMs: 0 }).getCustomer("c")).id, "c");
   for (const timeoutMs of [0, -1, NaN, "5 s"])
     await assert.rejects(new Kassa({ url, timeoutMs, retryMs: 0 }).getItem("mug"), /timeoutMs must/);
-  await assert.rejects(kassa.follow({}, { pollMs: NaN }).next(), /pollMs must/);
-  assert.throws(() => new Kassa({ url, merge: "false" }), /merge must/);
+  await assert.rejects(kassa.putItem("mug", { price: "1" }, { timeoutMs: 0 }), /timeoutMs must/);
 });
 
 test("a body's field among the options is refused, and so is an option in a body or a query", async () => {
@@ -95,6 +94,40 @@ test("what has always worked still passes", async () => {
   assert.equal(item.price, "1");
   assert.equal((await client.putCustomers(new Set([{ id: "passes" }]))).done.length, 1);
   await assert.rejects(client.putCustomer("passes", { idempotencyKey: "two words" }), { code: "bad_key" });
+});
+
+test("a larger object as options replaces no token, filters no list and is not refused", async (t) => {
+  const { url: proxyUrl, requests } = await startProxy(t, url);
+  const client = new Kassa({ url: proxyUrl, token: "shop", signal: "SIGTERM", merge: "false" });
+  const { signal } = new AbortController();
+  const names = { token: "a-user", id: "request-7", metadata: { a: "b" }, fetch: assert.fail };
+  for (const context of [
+    { signal, ...names },
+    { user: "ann", ...names, token: {}, timeoutMs: 0, idempotency_key: "a b" },
+  ]) {
+    assert.deepEqual((await client.placeOrder("context", "1", purchase, context)).metadata, {});
+    assert.notEqual((await client.findOrders({}, context).toArray()).length, 0);
+    assert.equal((await client.request("GET", "/v1/customers/context", context)).id, "context");
+    await client.follow({}, { ...context, pollMs: -1 }).next();
+  }
+  await client.getCustomer("context", { signal, token: "a-user" });
+  assert.deepEqual(new Set(requests.map(({ headers }) => headers.authorization)), new Set(["Bearer shop"]));
+});
+
+test("a subclass sees the rows of a bulk call in `request`", async (t) => {
+  const client = new Kassa({ url });
+  const request = t.mock.method(client, "request");
+  await client.putCustomers([{ id: "spied" }]);
+  assert.deepEqual(request.mock.calls[0].arguments[2].body, { rows: [{ id: "spied" }] });
+});
+
+test("a wrapper of fetch may set a key of its own, and a stub's page needs only its data", async () => {
+  const withKey = (url, init) => fetch(url, init, init.headers.set("Idempotency-Key", "mine"));
+  assert.equal((await new Kassa({ url, fetch: withKey, retryMs: 0 }).putCustomer("wrapped")).id, "wrapped");
+  const listOf = (data) =>
+    new Kassa({ url, fetch: async () => Response.json({ data }), retryMs: 0 }).listItems().toArray();
+  assert.deepEqual(skusOf(await listOf([{ sku: "mug" }])), ["mug"]);
+  await assert.rejects(listOf([]), /not from kassa/);
 });
 
 test("a query's field counts among the options, and in the method that reads the list", async () => {

@@ -52,6 +52,8 @@ test("a failure of the network is repeated, in the words of each host", async (t
     Object.assign(new TypeError("Malformed_HTTP_Response fetching"), { code: "Malformed_HTTP_Response" }),
     Object.assign(new Error("read"), { code: "ECONNRESET" }),
     new Error("Network connection lost."),
+    new Error("read ECONNRESET"),
+    new DOMException("The wrapper's own time limit has passed", "AbortError"),
     new DOMException("The operation was aborted due to timeout", "TimeoutError"),
   ]) {
     assert.equal((await new Kassa({ url, fetch: fetchWith(t, failWith(error)) }).getCustomer("c")).id, "c");
@@ -62,9 +64,12 @@ test("the host's error hides no doubt about a write", async (t) => {
   const [bug, stop] = [new RangeError("a bug"), new DOMException("The user has left", "AbortError")];
   async function check(cause, ...steps) {
     const fetch = fetchWith(t, ...steps, failWith(cause));
-    await assert.rejects(new Kassa({ url, fetch }).putCustomer("c"), { name: "OutcomeUnknown", cause });
+    t.mock.method(globalThis, "fetch", fetch);
+    await assert.rejects(new Kassa({ url }).putCustomer("c"), { name: "OutcomeUnknown", cause });
+    t.mock.restoreAll();
   }
-  await Promise.all([check(bug, failWith(new TypeError("fetch failed"))), check(stop)]);
+  await check(bug, failWith(new TypeError("fetch failed")));
+  await check(stop);
 });
 
 test("a wrapper of fetch that drops the signal does not hold a call up", { timeout: 60_000 }, async () => {

@@ -54,6 +54,20 @@ test("a body cannot name another customer or order than its call does", async (t
   await assert.rejects(client.getCustomer("other"), { code: "user_not_found" });
 });
 
+test("an order's second call leaves after its first, and a path that cannot be decoded goes singly", async (t) => {
+  const sent = t.mock.fn(fetch);
+  const kassa = new Kassa({ url: urls, fetch: sent, merge: true });
+  await Promise.all(["1", "1", "2"].map((id) => kassa.placeOrder("twice", id, purchase)));
+  assert.deepEqual(
+    sent.mock.calls.slice(0, 2).map((call) => call.arguments[1].method),
+    ["POST", "PUT"],
+  );
+  await Promise.all([
+    assert.rejects(kassa.request("GET", "/v1/items/50%FF"), { code: "bad_id" }),
+    kassa.getItem("mug"),
+  ]);
+});
+
 test("calls after any number of awaits share their turn, also in a host without setImmediate", async (t) => {
   const { kassa, requests } = await through(t);
   async function lookUp(sku, awaits) {

@@ -22,20 +22,24 @@ export interface Failure {
   cause?: unknown;
 }
 
-export function interpret(question: Question, key: string, response: Response, text: string): Success | Failure {
+interface SentKey {
+  key: string;
+  /** Whether the address is known to pass keys on to kassa. */
+  isEchoExpected: boolean;
+}
+
+export function interpret(question: Question, sent: SentKey, response: Response, text: string): Success | Failure {
   const { status, headers } = response;
   const value = parseObject(text);
   const problem =
     status >= 400 && String(value?.type).startsWith("urn:kassa:problem:") ? (value as Problem) : undefined;
   const requestId = headers.get("Kassa-Request-Id") ?? undefined;
-  const echo = headers.get("Idempotency-Key");
-  // kassa and its nginx make a key up if they got none, could not read the request's head, or found the key invalid.
-  const isMadeUp =
-    echo === requestId || status === 414 || status === 431 || (problem?.code === "bad_key" && !isValidKey(key));
-  const hasKey = echo === key || (echo !== null && !isMadeUp);
+  const echo = echoedKey(sent, response, problem);
   const failure = { status, retryAfterMs: parseRetryAfter(headers.get("Retry-After") ?? "") };
 
-  if (hasKey ? echo !== key : problem && !fitsProblem(question, problem)) {
+  const hasOtherKey = echo !== null && echo !== sent.key;
+  const hasOtherIds = echo === null && problem && !fitsProblem(question, problem);
+  if (hasOtherKey || hasOtherIds) {
     const reason = `the answer with status ${status} belongs to another request`;
     return { status, reason, isTemporary: true, mayHaveArrived: true };
   }
@@ -51,6 +55,15 @@ export function interpret(question: Question, key: string, response: Response, t
   const Refusal = problem.code === "cursor_expired" ? CursorExpired : Refused;
   const refusal = isTemporary || mayHaveArrived ? undefined : new Refusal(problem, requestId);
   return { ...failure, reason: problem.detail, isTemporary, mayHaveArrived, refusal };
+}
+
+/** The key of the request that kassa has answered, unless kassa may have made that key up for this very request. */
+function echoedKey({ key, isEchoExpected }: SentKey, { status, headers }: Response, problem?: Problem): string | null {
+  if (status === 414 || status === 431 || (problem?.code === "bad_key" && !isValidKey(key))) return null;
+  const echo = headers.get("Idempotency-Key");
+  // The request id takes the place of a key that a proxy has dropped, or that stands in a head which nginx cannot read.
+  const mayBeUnseen = !isEchoExpected || problem?.code === "bad_id" || problem?.code === "bad_request";
+  return mayBeUnseen && echo === headers.get("Kassa-Request-Id") ? null : echo;
 }
 
 /** A refusal that comes before kassa has looked at the request's account says nothing about an earlier attempt. */

@@ -13,20 +13,24 @@ type Limit<T> = [max: number, sizeOf: (element: T) => number];
 
 /** A row of a bulk request. */
 export interface Row {
-  json: string;
-  lines: number;
+  /** A copy, as JSON sees the row. */
+  fields: Record<string, unknown>;
+  bytes: number;
 }
 
+export const rowOf = (json: string): Row => ({
+  fields: JSON.parse(json),
+  bytes: new TextEncoder().encode(json).length,
+});
+
 export function batchesOfRows<R extends Row>(rows: readonly R[]): R[][] {
-  const encoder = new TextEncoder();
-  return batches(rows, [LINES_MAX, (row) => row.lines], [BYTES_MAX, (row) => encoder.encode(row.json).length + 1]);
+  const linesOf = ({ fields }: Row) => (Array.isArray(fields?.lines) ? fields.lines.length : 0);
+  return batches(rows, [LINES_MAX, linesOf], [BYTES_MAX, ({ bytes }) => bytes + 1]);
 }
 
 /** Each id appears once. */
 export const batchesOfIds = (ids: Iterable<string>) =>
   batches([...new Set(ids)], [IDS_BYTES_MAX, (id) => queryString({ id }).length]);
-
-export const linesOf = (row: unknown): number => Number((row as { lines?: unknown[] } | null)?.lines?.length) || 0;
 
 /** Batches of up to 128 elements, whose sizes add up to no more than each limit. An oversized element goes alone. */
 function batches<T>(elements: readonly T[], ...limits: Limit<T>[]): T[][] {

@@ -1,9 +1,9 @@
 // Sends any number of rows, with the effect that they would have one by one.
 
-import { batchesOfRows, linesOf, type Row } from "./batches.js";
+import { batchesOfRows, type Row, rowOf } from "./batches.js";
 import { brand } from "./brand.js";
 import { randomKey } from "./call.js";
-import { Rows, toJson } from "./encoding.js";
+import { toJson } from "./encoding.js";
 import { KassaError, OutcomeUnknown, Refused } from "./errors.js";
 import type { Problem } from "./generated/types.js";
 import type { RequestOptions } from "./options.js";
@@ -62,10 +62,7 @@ export async function sendRows<Done, Refusal extends { problem: Problem }>(
       const { done, refused } = await transport.request<typeof result>("POST", path, {
         ...options,
         idempotencyKey: rank === 0 ? idempotencyKey : `${rank}~${String(idempotencyKey).slice(-240)}`,
-        body: new Rows(
-          field,
-          batch.map(({ json }) => json),
-        ),
+        body: { [field]: batch.map(({ fields }) => fields) },
       });
       for (const { problem } of refused) renumber(problem, offset);
       result.done.push(...done);
@@ -85,13 +82,12 @@ function nameRows(path: string, rows: object[]): NamedRow[] {
   const idOf = ID_OF_ROW[path]!;
   const counts = new Map<string, number>();
   function name(given: object): NamedRow {
-    const json = toJson(given) ?? "null";
-    const row = JSON.parse(json);
-    const id = idOf(row);
+    const { fields, bytes } = rowOf(toJson(given) ?? "null");
+    const id = idOf(fields);
     const rank = path === "/v1/items" ? (counts.get(id) ?? 0) : 0;
     counts.set(id, rank + 1);
-    const replaced = row?.replaces ? [idOf({ ...row, id: row.replaces })] : [];
-    return { json, lines: linesOf(row), ids: [id, ...replaced], rank };
+    const replaced = fields?.replaces ? [idOf({ ...fields, id: fields.replaces })] : [];
+    return { fields, bytes, ids: [id, ...replaced], rank };
   }
   return [...rows].reverse().map(name).reverse();
 }

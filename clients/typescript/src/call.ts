@@ -4,8 +4,8 @@ import { endsDoubt, type Failure, interpret, type Success } from "./answers.js";
 import { type Query, queryString, toJson } from "./encoding.js";
 import { OutcomeUnknown, Unavailable } from "./errors.js";
 import { diagnose, isNetworkFailure, mayResendUnseen } from "./hosts.js";
-import { delayOf, type RequestOptions } from "./options.js";
-import { onAbort, pause } from "./waiting.js";
+import type { Settings } from "./options.js";
+import { DELAY_MAX_MS, onAbort, pause } from "./waiting.js";
 
 /** A pod may work on a lost write for this long. An earlier repeat could be refused while the first copy succeeds. */
 const IN_DOUBT_WAIT_MS = 2000;
@@ -18,6 +18,8 @@ const RETRY_MAX_MS = 540_000;
 export interface Addresses {
   readonly urls: string[];
   current: number;
+  /** The indexes of those that have echoed a key, and so are known to pass keys on. */
+  readonly echoing: Set<number>;
 }
 
 export type Attempt = (Success | Failure) & { address: number };
@@ -34,20 +36,21 @@ export class Call {
   /** Checks and copies the arguments, and starts the time for repeats. Nothing is sent yet. */
   constructor(
     readonly addresses: Addresses,
-    readonly options: RequestOptions,
+    readonly options: Settings,
     readonly method: string,
     readonly path: string,
     input: { query?: Query; body?: object },
   ) {
-    const { retryMs = 30_000, timeoutMs = 15_000, signal, token } = options;
+    const [retryMs, timeoutMs] = [options.retryMs ?? 30_000, options.timeoutMs ?? 15_000];
     if (!(retryMs >= 0 && retryMs <= RETRY_MAX_MS)) throw new RangeError(`retryMs must be from 0 to ${RETRY_MAX_MS}`);
-    checkToken(token);
-    signal?.throwIfAborted();
+    if (!(timeoutMs >= 1)) throw new RangeError(`timeoutMs must be at least 1, but is ${timeoutMs}`);
+    checkToken(options.token);
+    options.signal?.throwIfAborted();
     this.target = path + queryString(input.query);
     this.body = toJson(input.body);
     this.#isWrite = method !== "GET";
     this.#retryMs = retryMs;
-    this.#timeoutMs = delayOf("timeoutMs", timeoutMs, 1);
+    this.#timeoutMs = Math.min(timeoutMs, DELAY_MAX_MS);
     this.#elapsedMs = startStopwatch(this.#isWrite);
   }
 
@@ -94,20 +97,20 @@ export class Call {
 
   /** Sends the request once. Throws what `fetch` throws, unless that is a failure of the network. */
   async attempt(address = this.addresses.current): Promise<Attempt> {
-    const result = await this.#exchange(this.addresses.urls[address] + this.target);
+    const result = await this.#exchange(address);
     // The answer may be that to an unseen second copy, and then proves nothing about the first.
     if (!("value" in result) && result.isTemporary && mayResendUnseen()) result.mayHaveArrived = true;
     return { ...result, address };
   }
 
-  async #exchange(url: string): Promise<Success | Failure> {
+  async #exchange(address: number): Promise<Success | Failure> {
+    const { urls, echoing } = this.addresses;
     const { fetch = globalThis.fetch, signal, token } = this.options;
     signal?.throwIfAborted();
     // Behind a proxy, `Kassa-Page` tells kassa that a browser's write is not from another site.
     const headers = new Headers(this.#isWrite ? { "Content-Type": "application/json", "Kassa-Page": "1" } : {});
     headers.set("Idempotency-Key", this.#getKey());
     if (token) headers.set("Authorization", `Bearer ${token}`);
-    const key = headers.get("Idempotency-Key")!;
 
     const controller = new AbortController();
     const abort = () => controller.abort(signal?.reason ?? new Error(`no answer within ${this.#timeoutMs} ms`));
@@ -122,23 +125,29 @@ export class Call {
     try {
       // Following a redirect may turn a POST into a GET, whose answer would pass for a success.
       const init = { method: this.method, headers, body: this.body, redirect: "manual", cache: "no-store" } as const;
-      const send = async () => fetch(url, { ...init, signal: controller.signal });
+      const send = async () => fetch(urls[address] + this.target, { ...init, signal: controller.signal });
       response = await Promise.race([send(), aborted]);
       text = await Promise.race([response.text(), aborted]);
     } catch (cause) {
-      if (!(response || controller.signal.aborted || isNetworkFailure(cause))) {
+      const isAbort = (cause as Error | undefined)?.name === "AbortError";
+      // A wrapper of `fetch` with a time limit of its own aborts the request.
+      const isTimeout = controller.signal.aborted || (isAbort && this.options.fetch);
+      if (!(response || isTimeout || isNetworkFailure(cause))) {
         // The host has stopped the request, as a browser does when its user leaves the page.
-        if (!this.#isWrite || (cause as Error | undefined)?.name !== "AbortError") throw cause;
+        if (!(this.#isWrite && isAbort)) throw cause;
         return { reason: String(cause), isTemporary: false, mayHaveArrived: true, cause };
       }
       const { reason, isUnsent, isWrongUrl } = diagnose(cause);
-      const isTemporary = !isWrongUrl || this.addresses.urls.length > 1;
+      const isTemporary = !isWrongUrl || urls.length > 1;
       return { reason, isTemporary, mayHaveArrived: !isUnsent || controller.signal.aborted, cause };
     } finally {
       clearTimeout(timer);
       stopListening();
     }
-    return interpret(this, key, response, text);
+    // A wrapper of `fetch` may have set a key of its own.
+    const key = headers.get("Idempotency-Key") ?? "";
+    if (response.headers.get("Idempotency-Key") === key) echoing.add(address);
+    return interpret(this, { key, isEchoExpected: echoing.has(address) }, response, text);
   }
 
   /** A merged call seldom needs a key of its own. */

@@ -3,7 +3,7 @@ import { FeedGap } from "./errors.js";
 import { Operations } from "./generated/operations.js";
 import type { Event, ListEventsQuery } from "./generated/types.js";
 import type { Page } from "./lists.js";
-import { type ClientOptions, delayOf, type FollowOptions, optionsOf, queryOf } from "./options.js";
+import { type ClientOptions, type FollowOptions, optionsOf, queryOf, settingsOf } from "./options.js";
 import { pause } from "./waiting.js";
 
 const FORKED = "kassa.history.forked";
@@ -37,8 +37,7 @@ export class Kassa extends Operations {
    * @throws `CursorExpired` or `FeedGap` if going on would miss events.
    */
   async *follow(query: ListEventsQuery = {}, options: FollowOptions = {}): AsyncGenerator<FeedPage, never> {
-    const { signal, allowGap, pollMs = 500 } = optionsOf(this.#options, options);
-    const pollDelayMs = delayOf("pollMs", pollMs, 0);
+    const { signal, allowGap, pollMs } = settingsOf(this.#options, optionsOf(options));
     const start: ListEventsQuery = queryOf(query, "cursor type", options);
     const type = start.type?.length ? [start.type, FORKED].flat() : undefined;
     for (let { cursor } = start; ; ) {
@@ -47,7 +46,7 @@ export class Kassa extends Operations {
         throw new FeedGap("the first events are trimmed from the ledger: begin at a later time, or set allowGap");
       cursor = page.cursor ?? cursor!;
       yield { ...page, cursor, forked: page.data.some((event) => event.type === FORKED) };
-      if (!page.has_more) await pause(pollDelayMs, signal);
+      if (!page.has_more) await pause(pollMs ?? 500, signal);
       else if (page.data.length === 0) await pause(EMPTY_PAGE_WAIT_MS, signal);
     }
   }

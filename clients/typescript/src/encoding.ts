@@ -20,18 +20,8 @@ export function queryString(query: Query = {}): string {
   return pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : "";
 }
 
-/** The body of a bulk request, from rows that are JSON already. */
-export class Rows {
-  readonly json: string;
-
-  constructor(field: string, rows: string[]) {
-    this.json = `{"${field}":[${rows.join()}]}`;
-  }
-}
-
 /** JSON would turn NaN and an invalid date into `null`, which kassa reads as a field that is left out. */
 export function toJson(body: unknown): string | undefined {
-  if (body instanceof Rows) return body.json;
   return JSON.stringify(body, function (this: Record<string, unknown>, name, value) {
     const isLost = value === null ? tagOf(this[name]) === "Date" : typeof value === "number" && !Number.isFinite(value);
     if (isLost) throw new TypeError(`${name} is ${this[name]}`);

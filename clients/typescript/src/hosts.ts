@@ -17,7 +17,7 @@ interface Thrown {
 
 /** How Node, browsers, Bun, Deno, workerd and node-fetch word a failure of the network, or a time limit. */
 const NETWORK = /fetch ?(failed|error)|failed to fetch|load failed|sending request|network|connect|socket|timed? ?out/i;
-const SYSTEM_CODE = /^(ECONN|EHOST|ENET|EPIPE|ENOTFOUND|EAI_|ETIMEDOUT|UND_ERR|FailedToOpenSocket|Malformed_HTTP)/;
+const SYSTEM_CODE = /\b(ECONN|EHOST|ENET|EPIPE|ENOTFOUND|EAI_|ETIMEDOUT|UND_ERR|FailedToOpenSocket|Malformed_HTTP)/;
 /** The message of a bug in a wrapper of `fetch` may quote any name. */
 const BUG = /is not (a|an|defined)\b|cannot (read|set) propert|can't access/i;
 
@@ -27,8 +27,8 @@ export function isNetworkFailure(thrown: unknown): boolean {
   // Next.js steers its rendering with errors that have a `digest`.
   if ("digest" in error || BUG.test(`${error.message}`)) return false;
   // A message may quote the URL, with any word in its ids.
-  const text = `${error.name} ${error.code} ${error.message}`.replace(/https?:\S+/g, "");
-  return NETWORK.test(text) || [error.code, error.cause?.code].some((code) => SYSTEM_CODE.test(`${code}`));
+  const text = `${error.name} ${error.code} ${error.cause?.code} ${error.message}`.replace(/https?:\S+/g, "");
+  return NETWORK.test(text) || SYSTEM_CODE.test(text);
 }
 
 /** Node's reason for a failure. Browsers do not say why a request has failed. */
@@ -37,6 +37,6 @@ export function diagnose(thrown: unknown): { reason: string; isUnsent: boolean; 
   const reason = String(cause.code ?? cause.message ?? thrown);
   const isWrongUrl = /^bad port$|CERT|^UNABLE_TO_VERIFY|^ERR_SSL_(WRONG_VERSION|PACKET_LENGTH)/.test(reason);
   const isUnconnected =
-    cause.syscall === "connect" || /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(reason);
+    cause.syscall === "connect" || /\b(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(reason);
   return { reason, isUnsent: isWrongUrl || isUnconnected, isWrongUrl };
 }

@@ -4,18 +4,20 @@
 // leader holds up no other call for long.
 
 import type { Success } from "./answers.js";
-import { batchesOfIds, batchesOfRows, linesOf, type Row } from "./batches.js";
+import { batchesOfIds, batchesOfRows, type Row, rowOf } from "./batches.js";
 import type { BulkResult } from "./bulk.js";
 import { Call } from "./call.js";
-import { type Query, Rows } from "./encoding.js";
+import type { Query } from "./encoding.js";
 import { Refused } from "./errors.js";
 import type { Item, Order, Problem, RefusedPurchase } from "./generated/types.js";
 import type { Page } from "./lists.js";
-import { ID_OF_ROW } from "./shapes.js";
+import { decode, ID_OF_ROW } from "./shapes.js";
 
 const PURCHASE = /^\/v1\/customers\/([^/?]+)\/orders\/([^/?]+)$/;
 const LOOKUP = /^\/v1\/items\/([^/?]+)$/;
 const ID_BYTES_MAX = 128;
+/** A row also has its two ids, in which JSON may escape every character. */
+const NAME_BYTES_MAX = 4 * ID_BYTES_MAX + 32;
 /** A control character, or `.` or `..` between slashes. */
 const NOT_IN_ID = /\p{Cc}|(^|\/)\.\.?(\/|$)/u;
 
@@ -29,8 +31,8 @@ type Purchase = Waiter & Row & { orderId: string };
 type Lookup = Waiter & { sku: string };
 
 export class Merger {
-  #purchases = new Map<string, Purchase>();
-  #lookups: Lookup[] = [];
+  readonly #purchases: Purchase[] = [];
+  readonly #lookups: Lookup[] = [];
 
   /** Returns the call's result, or nothing if the call must go by itself. */
   add(call: Call): Promise<object> | undefined {
@@ -39,30 +41,28 @@ export class Merger {
 
     const [customer, id] = call.method === "PUT" ? idsIn(call.target, PURCHASE) : [];
     if (!id || !call.body?.startsWith('{"')) return undefined;
-    const name = { customer, id };
-    const orderId = idOfOrder(name);
-    // kassa refuses a whole request that has an order twice.
-    if (this.#purchases.has(orderId)) return undefined;
-    const json = `${JSON.stringify(name).slice(0, -1)},${call.body.slice(1)}`;
-    const lines = linesOf(JSON.parse(call.body));
-    return this.#wait(call, (waiter) => this.#purchases.set(orderId, { ...waiter, orderId, json, lines }));
+    const { fields, bytes } = rowOf(call.body);
+    // kassa refuses these fields in a single purchase. In a row, they would name another order.
+    if ("customer" in fields || "id" in fields) return undefined;
+    const row = { fields: { customer, id, ...fields }, bytes: bytes + NAME_BYTES_MAX };
+    return this.#wait(call, (waiter) => this.#purchases.push({ ...waiter, ...row, orderId: idOfOrder(row.fields) }));
   }
 
   #wait(call: Call, enqueue: (waiter: Waiter) => void): Promise<object> {
-    if (this.#purchases.size + this.#lookups.length === 0) afterThisTurn(() => this.#flush());
+    if (this.#purchases.length + this.#lookups.length === 0) afterThisTurn(() => this.#flush());
     return new Promise((resolve, reject) => enqueue({ call, resolve, reject }));
   }
 
   #flush(): void {
-    const [purchases, lookups] = [[...this.#purchases.values()], this.#lookups];
-    [this.#purchases, this.#lookups] = [new Map(), []];
-    for (const batch of batchesOfRows(purchases)) {
-      const body = new Rows(
-        "orders",
-        batch.map(({ json }) => json),
-      );
+    const [purchases, lookups] = [this.#purchases.splice(0), this.#lookups.splice(0)];
+    // kassa refuses a whole request that has an order twice.
+    const firstOf = new Map([...purchases].reverse().map((purchase) => [purchase.orderId, purchase]));
+    const isFirst = (purchase: Purchase) => firstOf.get(purchase.orderId) === purchase;
+    for (const batch of batchesOfRows(purchases.filter(isFirst))) {
+      const body = { orders: batch.map(({ fields }) => fields) };
       sendMerged(batch, "POST", "/v1/orders", { body }, settlePurchases);
     }
+    for (const { call, resolve } of purchases.filter((purchase) => !isFirst(purchase))) resolve(call.send());
     for (const id of batchesOfIds(lookups.map(({ sku }) => sku))) {
       const skus = new Set(id);
       sendMerged(
@@ -79,17 +79,19 @@ export class Merger {
 /** The ids in a path of this pattern, if all are valid. A list would report `a/../b` as unknown, and not as invalid. */
 function idsIn(target: string, pattern: RegExp): string[] {
   const encoded = pattern.exec(target)?.slice(1) ?? [];
-  const ids = encoded.map(decodeURIComponent);
-  const isValid = (id: string, n: number) =>
-    !NOT_IN_ID.test(id) && encoded[n]!.replace(/%../g, "%").length <= ID_BYTES_MAX;
-  return ids.every(isValid) ? ids : [];
+  function isValid(segment: string): boolean {
+    const id = decode(segment);
+    const isDecoded = id !== segment || !segment.includes("%");
+    return isDecoded && !NOT_IN_ID.test(id) && segment.replace(/%../g, "%").length <= ID_BYTES_MAX;
+  }
+  return encoded.every(isValid) ? encoded.map(decode) : [];
 }
 
 async function sendMerged<W extends Waiter>(
   waiters: W[],
   method: string,
   path: string,
-  input: { query?: Query; body?: Rows },
+  input: { query?: Query; body?: object },
   settle: (waiters: W[], answer: Success) => void,
 ): Promise<void> {
   const { call, resolve } = waiters[0]!;

@@ -22,45 +22,45 @@ export const ID_OF_ROW: Record<string, (row: { sku?: unknown; customer?: unknown
 export function fitsResult({ method, target, body }: Question, value: Fields): boolean {
   const { path, query, segments } = parse(target);
   const [version, collection, account, part, id] = segments;
-  const isOfCustomer = ({ customer = account }: Fields) => customer === account;
   if (version !== "v1") return true;
+  if (path === "/v1/reports/sales") return isList(value.data);
+  if (path === "/v1/events") return isPage(value);
 
   const idOf = ID_OF_ROW[path];
-  if (idOf && method === "POST") {
-    const [rows] = Object.values(JSON.parse(body ?? "{}"));
-    if (!isList(rows) || !isList(value.done) || !isList(value.refused)) return false;
-    const idsOf = (rows: Fields[]) => JSON.stringify(rows.map(idOf).sort());
-    return idsOf(rows) === idsOf([...value.done, ...value.refused.filter(({ problem }) => problem)]);
-  }
-  // Without a cursor, the next page would be the first one again.
-  const canGoOn = value.has_more === false || (value.has_more === true && typeof value.cursor === "string");
-  const isPageOf = (fits: (element: Fields) => boolean) => canGoOn && isList(value.data) && value.data.every(fits);
+  if (idOf && method === "POST") return fitsRows(Object.values(JSON.parse(body ?? "{}"))[0], value, idOf);
+  // In a search for orders, `id` lacks the customer.
+  const ids = new Set(path === "/v1/orders" ? [] : query.getAll("id"));
+  if (idOf) return isPage(value, (element) => ids.size === 0 || ids.has(idOf(element)));
 
-  switch (`${collection}/${account === undefined ? "" : "*"}/${part ?? ""}${id === undefined ? "" : "/*"}`) {
-    case "items//":
-    case "customers//": {
-      const ids = new Set(query.getAll("id"));
-      return isPageOf((element) => ids.size === 0 || ids.has(idOf!(element)));
-    }
-    case "orders//":
-    case "events//":
-    case "items/*/entries":
-    case "customers/*/entries":
-      return isPageOf(() => true);
-    case "customers/*/orders":
-      return isPageOf(isOfCustomer);
-    case "items/*/":
-      return value.sku === account;
-    case "customers/*/":
-      return value.id === account;
-    case "customers/*/orders/*":
-      return value.id === id && isOfCustomer(value);
-    case "items/*/adjustments/*":
-    case "customers/*/adjustments/*":
+  if (collection === "orders") return value.ref === account;
+  if (collection !== "items" && collection !== "customers") return true;
+  const isOfCustomer = ({ customer = account }: Fields) => customer === account;
+  switch (part) {
+    case undefined:
+      return (collection === "items" ? value.sku : value.id) === account;
+    case "entries":
+      return isPage(value);
+    case "orders":
+      return id === undefined ? isPage(value, isOfCustomer) : value.id === id && isOfCustomer(value);
+    case "adjustments":
       return value.adjustment === id && (!value.account || ownerOf(value.account as Fields) === account);
     default:
-      return collection === "orders" ? value.ref === account : path !== "/v1/reports/sales" || isList(value.data);
+      return true;
   }
+}
+
+function fitsRows(rows: unknown, { done, refused }: Fields, idOf: (row: Fields) => string): boolean {
+  if (!isList(rows) || !isList(done) || !isList(refused)) return false;
+  const idsOf = (rows: Fields[]) => JSON.stringify(rows.map(idOf).sort());
+  return idsOf(rows) === idsOf([...done, ...refused.filter(({ problem }) => problem)]);
+}
+
+function isPage({ data, cursor, has_more }: Fields, fits = (_: Fields) => true): boolean {
+  if (!isList(data) || !data.every(fits)) return false;
+  // Without a cursor, the next page would be the first one again.
+  if (has_more) return typeof cursor === "string";
+  // A stub may send only `data`, but a gateway's bare `{"data": []}` must not pass for the end of a list.
+  return has_more === false || cursor !== undefined || data.length > 0;
 }
 
 /** A problem about an item must be about one that the request names, if the request names its items. */
@@ -81,7 +81,8 @@ function parse(target: string) {
 /** A location's id is its item's SKU and its own name, both encoded. */
 const ownerOf = ({ type, id }: Fields) => (type === "location" ? decode(`${id}`.split("/")[0]!) : id);
 
-function decode(segment: string): string {
+/** A segment that cannot be decoded stays as it is. */
+export function decode(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {

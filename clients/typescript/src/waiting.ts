@@ -1,5 +1,8 @@
 // Waits that a signal can end.
 
+/** A timer with a longer delay would fire at once. */
+export const DELAY_MAX_MS = 2 ** 31 - 1;
+
 const listenersBySignal = new WeakMap<AbortSignal, Set<() => void>>();
 
 /**
@@ -24,7 +27,7 @@ function notifyListeners(this: AbortSignal): void {
 /** Ends early if the signal is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    const timer = setTimeout(end, signal?.aborted ? 0 : ms);
+    const timer = setTimeout(end, signal?.aborted ? 0 : Math.min(ms, DELAY_MAX_MS));
     const stopListening = onAbort(signal, end);
     function end() {
       clearTimeout(timer);

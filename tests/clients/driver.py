@@ -18,7 +18,8 @@ os.environ["no_proxy"] = "*"
 
 
 @cache
-def connect(text):
+def connect(_client, text):
+    """A client remembers its address's answers, and a later proxy may get the same port. So clients have numbers."""
     options = json.loads(text)
     for theirs, ours in (("retryMs", "retry_seconds"), ("timeoutMs", "timeout")):
         if theirs in options:
@@ -30,10 +31,10 @@ async def run(function):
     return await (function() if IS_ASYNC else asyncio.to_thread(function))
 
 
-async def call(options, name, fields, args):
+async def call(client, options, name, fields, args):
     if name in FUNCTIONS:
         return getattr(kassa_client, name)(*args)
-    method = getattr(connect(json.dumps(options)), name)
+    method = getattr(connect(client, json.dumps(options)), name)
     page, count = fields.pop("page", False), fields.pop("events", 0)
     if "from" in fields:
         fields["from_"] = fields.pop("from")

@@ -48,9 +48,11 @@ export function python(className) {
   // The calls of one turn of the event loop go as one line, so that Python also makes them in one turn.
   const turn = [];
   const flush = () => child.stdin.write(`[${turn.splice(0).join()}]\n`);
-  const connect = (options) =>
+  let clients = 0;
+  const connect = (options, client = clients++) =>
     operationsOf(async (name, fields, args) => {
-      if (turn.push(JSON.stringify({ id: waiting.length, options, name, fields, args })) === 1) setImmediate(flush);
+      const call = { id: waiting.length, client, options, name, fields, args };
+      if (turn.push(JSON.stringify(call)) === 1) setImmediate(flush);
       const { value, error } = await Promise.race([new Promise((resolve) => waiting.push(resolve)), ended]);
       if (error) throw Object.assign(new Error(error.message), error);
       return value;

@@ -5,6 +5,8 @@ import { afterForwarding, answer, cross, crossBody, dropKey, echoKey, loseAnswer
 import { failureOf, fee, purchase, stock } from "./scenarios.mjs";
 
 const BACK_SOON = '{"message":"back soon"}';
+/** The request id takes the place of a key that kassa has not seen. */
+const MADE_UP_KEY = { "Idempotency-Key": "made-up", "Kassa-Request-Id": "made-up" };
 const ONCE = { retryMs: 0 };
 
 export const FOREIGN_ANSWERS = {
@@ -94,6 +96,27 @@ export const FOREIGN_ANSWERS = {
     await kassa.get_order(id, "1");
     await direct.refund_order(id, "1", "a", { amount: "1", reason: "test" });
     assert.equal((await kassa.get_order(id, "1")).refunded, "1");
+  },
+
+  async "the answer to a request without a key is foreign, once the address has echoed a key"({ id, direct, through }) {
+    const keyless = (status, code) => afterForwarding(problem(status, code, MADE_UP_KEY));
+    const faults = [keyless(404, "order_not_found"), keyless(503, "unavailable")];
+    const { kassa } = await through([pass, ...faults], ONCE);
+    await kassa.put_customer(id);
+    // With a key of its own, a call is not merged.
+    const buy = (n) =>
+      kassa.place_order(id, `${n}`, { lines: [fee(id)], payment: "external", idempotency_key: `${n}` });
+    await Promise.all(faults.map((_, n) => assert.rejects(buy(n), { name: "OutcomeUnknown" })));
+    assert.equal((await direct.list_orders(id)).length, faults.length);
+  },
+
+  async "the refusal of an unread head counts, although the address has echoed a key"({ id, through }) {
+    const refusals = Object.entries({ bad_id: 400, bad_request: 400, uri_too_long: 414, headers_too_large: 431 });
+    const faults = refusals.map(([code, status]) => problem(status, code, MADE_UP_KEY));
+    const { kassa } = await through([pass, ...faults], ONCE);
+    await kassa.put_customer(id);
+    // nginx reads no header after a path with %00.
+    for (const [code] of refusals) await assert.rejects(kassa.put_customer(`${id}\0`), { name: "Refused", code });
   },
 
   async "a wrong address or token fails at once, and kassa's 503 stays an outage"({ id, through }) {

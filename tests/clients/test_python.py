@@ -3,15 +3,20 @@
 import asyncio
 import json
 import pickle
+import socket
 import ssl
+import threading
 import time
+from contextlib import suppress
 from datetime import datetime, timedelta, timezone
 from decimal import Decimal, localcontext
+from enum import Enum
 from unittest.mock import Mock
 
 import httpx
 import kassa_client
 import pytest
+import trio
 from kassa_client import (
     AsyncKassa,
     BulkInterrupted,
@@ -48,6 +53,32 @@ def test_decimals_and_times_go_both_ways(kassa):
     day = kassa.capture_order("c-1", "1").paid_at.date()
     [row] = kassa.report_sales(from_=day, to=day).data
     assert (row.day, row.sales) == (day, Decimal("0.3"))
+
+
+def test_a_member_of_an_enum_counts_as_its_value(kassa_cluster):
+    mug, one = Enum("Id", {"MUG": "mug"}, type=str).MUG, Enum("Count", {"ONE": 1}, type=int).ONE
+    kassa = Kassa(kassa_cluster.urls, retry_seconds=0, http_client=httpx.Client(trust_env=False))
+    items = kassa.put_items([{"sku": mug, "price": "5"}, {"sku": "mug", "price": "7"}])
+    assert [item.price for item in items.done] == [5, 7]
+    assert [item.sku for item in kassa.list_items(id=mug, limit=one)] == ["mug"]
+    assert kassa.put_customers([{"id": mug}]).done[0].id == "mug"
+    line = {"sku": mug, "quantity": one, "unit_price": "1", "stock": False}
+    assert kassa.place_orders([{"customer": mug, "id": mug, "lines": [line], "payment": "external"}]).done[0].total == 1
+
+
+def test_a_hook_may_set_the_idempotency_key(kassa_cluster):
+    keys = ["mine", "not valid"]
+    hooks = {"request": [lambda request: request.headers.update({"Idempotency-Key": keys.pop(0)})]}
+    kassa = Kassa(kassa_cluster.urls, retry_seconds=0, http_client=httpx.Client(trust_env=False, event_hooks=hooks))
+    assert kassa.put_item("mug", price="1").price == 1
+    with pytest.raises(Refused, match="bad_key"):
+        kassa.put_item("mug", price="2")
+
+
+def test_a_page_that_has_more_but_no_cursor_is_not_from_kassa():
+    send = Mock(return_value=httpx.Response(200, json={**EMPTY_PAGE, "has_more": True, "cursor": None}))
+    with pytest.raises(Unavailable, match="not from kassa"):
+        next(Kassa(URL, retry_seconds=0, http_client=mocked(send)).list_items().pages())
 
 
 def test_a_refusal_can_be_pickled(kassa):
@@ -165,10 +196,35 @@ def test_the_feed_keeps_types_that_can_be_read_only_once():
 @pytest.mark.parametrize("error", [httpx.LocalProtocolError("bad header"), httpx.ConnectError("untrusted")])
 def test_an_error_that_no_repeat_can_mend_is_not_repeated(error):
     if isinstance(error, httpx.ConnectError):
-        error.__cause__ = Exception(ssl.SSLCertVerificationError())
+        error.__cause__ = Exception(ssl.SSLCertVerificationError(1, "untrusted"))
     send = Mock(side_effect=[error, httpx.Response(200, json={"sku": "mug"})])
     with pytest.raises(Unavailable, match=str(error)):
         Kassa(URL, http_client=mocked(send)).get_item("mug")
+
+
+@pytest.mark.parametrize(
+    "look_up",
+    [
+        lambda url: Kassa(url).get_item("mug"),
+        lambda url: asyncio.run(AsyncKassa(url).get_item("mug")),
+        lambda url: trio.run(AsyncKassa(url).get_item, "mug"),
+    ],
+    ids=["blocking", "asyncio", "trio"],
+)
+def test_https_to_a_plain_port_is_not_repeated(monkeypatch, look_up):
+    monkeypatch.setenv("no_proxy", "*")
+
+    def answer_once(server):
+        with server.accept()[0] as connection, suppress(ConnectionError):
+            connection.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+            while connection.recv(4096):
+                pass
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=answer_once, args=[server], daemon=True).start()
+        # A repeat would get no answer, and end with a time-out.
+        with pytest.raises(Unavailable, match="SSL"):
+            look_up(f"https://127.0.0.1:{server.getsockname()[1]}")
 
 
 def test_a_broken_tls_connection_is_repeated():

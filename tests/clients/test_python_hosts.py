@@ -1,17 +1,21 @@
 """What a host does to the Python client: forks, threads, signals, cancelled tasks, and several event loops."""
 
 import asyncio
+import gc
 import os
 import pickle
 import signal
 import threading
 import time
+import weakref
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
+import anyio
 import httpx
 import pytest
 import trio
-from kassa_client import AsyncKassa, Kassa
+from kassa_client import AsyncKassa, BulkInterrupted, Kassa, OutcomeUnknown
 
 PURCHASE = {"lines": [{"sku": "fee", "quantity": 1, "unit_price": "1", "stock": False}], "payment": "external"}
 
@@ -174,6 +178,57 @@ def test_event_loops_that_are_closed_by_hand_or_run_side_by_side_share_a_client(
     ids = [str(n) for n in range(20)]
     with ThreadPoolExecutor(4) as threads:
         assert list(threads.map(buy, ids)) == ids
+
+
+def test_an_http_client_without_keep_alive_outlives_event_loops_that_are_closed_by_hand(stub):
+    # A response keeps its closed stream from the garbage collector.
+    responses, loops = [], weakref.WeakSet()
+
+    async def keep(response):
+        responses.append(response)
+
+    http = httpx.AsyncClient(limits=httpx.Limits(max_keepalive_connections=0), event_hooks={"response": [keep]})
+    kassa = AsyncKassa(stub.url, retry_seconds=0, http_client=http)
+    for id in "123":
+        with closing(asyncio.new_event_loop()) as loop:
+            loops.add(loop)
+            assert loop.run_until_complete(kassa.place_order("c", id, **PURCHASE)).id == id
+    responses.clear()
+    gc.collect()
+    assert list(loops) == [loop]
+
+
+@with_each_client
+def test_closing_a_client_does_not_hide_that_a_write_is_in_doubt(stub, monkeypatch, is_callers):
+    kassa = Kassa(stub.url, http_client=httpx.Client() if is_callers else None)
+    monkeypatch.setattr(time, "sleep", lambda _: kassa.close())
+    stub.keys = ["other"]
+    with pytest.raises(OutcomeUnknown, match="closed"):
+        kassa.place_order("c", "1", **PURCHASE)
+
+    async_kassa = AsyncKassa(stub.url, http_client=httpx.AsyncClient() if is_callers else None)
+    monkeypatch.setattr(anyio, "sleep", lambda _: async_kassa.aclose())
+    stub.keys = ["other"]
+    with pytest.raises(OutcomeUnknown, match="closed"):
+        asyncio.run(async_kassa.place_order("c", "2", **PURCHASE))
+    assert len(stub.seen) == 2
+
+
+@pytest.mark.parametrize("status, cause", [(504, OutcomeUnknown), (503, RuntimeError)])
+def test_closing_a_client_does_not_hide_the_finished_rows_of_a_bulk_call(monkeypatch, status, cause):
+    rows = [{"id": str(n)} for n in range(129)]
+    answers = [
+        httpx.Response(200, json={"done": rows[:128], "refused": []}),
+        httpx.Response(status, json={"type": "urn:kassa:problem:any"}),
+    ]
+    kassa = Kassa(
+        "http://kassa.test", http_client=httpx.Client(transport=httpx.MockTransport(lambda _: answers.pop(0)))
+    )
+    monkeypatch.setattr(time, "sleep", lambda _: kassa.close())
+    with pytest.raises(BulkInterrupted) as caught:
+        kassa.put_customers(rows)
+    assert (len(caught.value.result.done), caught.value.remaining) == (128, rows[128:])
+    assert isinstance(caught.value.__cause__, cause)
 
 
 def test_an_http_client_that_serves_another_event_loop_is_refused_before_it_sends(stub):

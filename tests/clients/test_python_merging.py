@@ -84,6 +84,16 @@ def test_callers_of_one_item_share_no_object(kassa, kassa_cluster):
     assert second.prices == {"EUR": 1}
 
 
+@pytest.mark.parametrize("segment", ["50%", "%FF"])
+def test_a_path_that_cannot_be_decoded_goes_singly(kassa_cluster, segment):
+    async def main():
+        async with AsyncKassa(kassa_cluster.urls, merge=True, http_client=httpx.AsyncClient(trust_env=False)) as client:
+            calls = [client.request("GET", f"/v1/items/{it}") for it in (segment, "mug")]
+            return await asyncio.gather(*calls, return_exceptions=True)
+
+    assert [error.code for error in asyncio.run(main())] == ["bad_id", "item_not_found"]
+
+
 def test_merging_is_refused_under_trio(stub):
     with pytest.raises(NotImplementedError, match="merge needs asyncio"):
         trio.run(AsyncKassa(stub.url, merge=True).get_item, "mug")

@@ -1,5 +1,6 @@
 """Tells kassa's answer to a request from a gateway's own answer, and from the answer to another request."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -11,8 +12,10 @@ Json = dict[str, Any]
 
 # For each collection: the field of a bulk request that has the rows, and the fields that identify a row.
 ROWS = {"items": ("rows", ("sku",)), "customers": ("rows", ("id",)), "orders": ("orders", ("customer", "id"))}
-# nginx and the pods refuse a long URI or long headers without reading the request's key.
+VALID_KEY = re.compile("[!-~]{1,255}")
+# nginx and the pods refuse a long or malformed head without reading the request's key.
 UNREAD_STATUSES = (414, 431)
+UNREAD_CODES = ("bad_id", "bad_request")
 
 
 @dataclass(frozen=True)
@@ -79,13 +82,21 @@ class Question:
         return ids_of(asked) == ids_of(done, refused)
 
 
-def echoed_key(response: httpx.Response) -> str | None:
-    """The idempotency key of the request that kassa has answered, if kassa has seen one."""
-    key: str | None = response.headers.get("Idempotency-Key")
-    # If a proxy drops the header, the request id takes the key's place.
-    if key == response.headers.get("Kassa-Request-Id") or response.status_code in UNREAD_STATUSES:
-        return None
+def sent_key(response: httpx.Response) -> str:
+    """A hook of the caller's httpx client may have replaced the call's key."""
+    key: str = response.request.headers.get("Idempotency-Key", "")
     return key
+
+
+def echoed_key(response: httpx.Response, is_key_expected: bool) -> str | None:
+    """The idempotency key of the request that kassa has answered, unless kassa may have made it up for this request."""
+    key: str | None = response.headers.get("Idempotency-Key")
+    code = (parse_object(response) or {}).get("code") if response.status_code == 400 else None
+    if response.status_code in UNREAD_STATUSES or (code == "bad_key" and not VALID_KEY.fullmatch(sent_key(response))):
+        return None
+    # The request id takes the place of a key that kassa has not seen.
+    is_made_up = key == response.headers.get("Kassa-Request-Id")
+    return None if is_made_up and (code in UNREAD_CODES or not is_key_expected) else key
 
 
 def parse_object(response: httpx.Response) -> Json | None:
@@ -97,7 +108,9 @@ def parse_object(response: httpx.Response) -> Json | None:
 
 
 def _is_page(result: Json) -> bool:
-    return _are_objects(result.get("data")) and isinstance(result.get("has_more"), bool)
+    # Without a cursor, the next page would be the first one again.
+    has_more, has_cursor = result.get("has_more"), isinstance(result.get("cursor"), str)
+    return _are_objects(result.get("data")) and (has_more is False or (has_more is True and has_cursor))
 
 
 def _are_objects(value: object) -> bool:

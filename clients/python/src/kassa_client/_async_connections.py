@@ -42,9 +42,16 @@ class LoopConnections:
     async def current(cls, by_host: dict[Host, "LoopConnections"], limit: int) -> "LoopConnections":
         connections = by_host.get(current_host())
         if not connections:
+            # A loop that is closed by hand leaves its sockets to the garbage collector, or to the caller's client.
+            for (process, loop), other in list(by_host.items()):
+                if isinstance(loop, asyncio.AbstractEventLoop) and loop.is_closed() and not other.has_open_streams():
+                    by_host.pop((process, loop), None)
             connections = cls(by_host, limit)
             await anext(connections.lifetime)
         return connections
+
+    def has_open_streams(self) -> bool:
+        return any(map(_is_open, self.streams))
 
     async def take_slot(self, call: Call) -> None:
         if self.slots.value:
@@ -74,7 +81,6 @@ class AsyncPool(BasePool):
     async def send(self, call: Call) -> httpx.Response:
         if self._is_closed:
             raise RuntimeError(CLOSED)
-        self._forget_closed_loops()
         connections = await LoopConnections.current(self._by_host, CONNECTIONS_MAX)
         await connections.take_slot(call)
         try:
@@ -101,12 +107,6 @@ class AsyncPool(BasePool):
                 with anyio.CancelScope(shield=True):
                     await http.aclose()
 
-    def _forget_closed_loops(self) -> None:
-        """A loop that is closed by hand leaves its sockets to the garbage collector."""
-        for process, loop in list(self._by_host):
-            if isinstance(loop, asyncio.AbstractEventLoop) and loop.is_closed():
-                self._by_host.pop((process, loop), None)
-
 
 _by_client: WeakKeyDictionary[httpx.AsyncClient, dict[Host, LoopConnections]] = WeakKeyDictionary()
 
@@ -127,7 +127,7 @@ class CallersAsyncClient:
     async def send(self, call: Call) -> httpx.Response:
         by_host = _by_client.setdefault(self._http, {})
         connections = await LoopConnections.current(by_host, self._limit)
-        if any(other.streams for other in list(by_host.values()) if other is not connections):
+        if any(other.has_open_streams() for other in list(by_host.values()) if other is not connections):
             advice = "leave http_client out, or make one for each loop"
             raise RuntimeError(f"http_client has connections of another event loop or process: {advice}")
         await connections.take_slot(call)
@@ -135,7 +135,7 @@ class CallersAsyncClient:
             response = await self._send_in_task_group(call.build_request(self._http))
         finally:
             connections.slots.release()
-        if stream := response.extensions.get("network_stream"):
+        if _is_open(stream := response.extensions.get("network_stream")):
             connections.streams.add(stream)
         return response
 
@@ -160,3 +160,11 @@ class CallersAsyncClient:
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
+
+
+def _is_open(stream: Any) -> bool:
+    try:
+        return bool(stream.get_extra_info("socket").fileno() != -1)
+    except AttributeError:
+        # A transport of the caller's, such as a mock, may give no stream or no socket.
+        return False

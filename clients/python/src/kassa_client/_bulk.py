@@ -80,7 +80,7 @@ class Bulk(Generic[Done, Refusal]):
     def _reporting_progress(self) -> Iterator[None]:
         try:
             yield
-        except KassaError as error:
+        except (KassaError, RuntimeError) as error:
             if isinstance(error, OutcomeUnknown):
                 # A repeat derives the keys of its requests from the call's key again.
                 error.idempotency_key, error.args = self.key, (str(error), self.key, error.status)

@@ -1,7 +1,6 @@
 """Decides, without IO, when a request is repeated and how a call ends."""
 
 import random
-import re
 import secrets
 import ssl
 import time
@@ -11,7 +10,7 @@ from urllib.parse import urlencode
 
 import httpx
 
-from ._answers import Json, Question, echoed_key, parse_object
+from ._answers import VALID_KEY, Json, Question, echoed_key, parse_object, sent_key
 from ._codec import decode, to_bytes
 from ._errors import CursorExpired, OutcomeUnknown, Refused, Unavailable
 from ._settings import Settings
@@ -27,10 +26,12 @@ TURNED_AWAY_STATUSES = frozenset(range(300, 432)) - {408, 409}
 # These refusals come before kassa looks at the books, so they say nothing about an earlier attempt.
 EARLY_STATUSES = (401, 403, 405, 413, 414, 431, 501)
 EARLY_CODES = ("no_such_path", "bad_request", "upgrade_needed")
-# httpx lets the errors of an async TLS connection through as they are.
-REQUEST_ERRORS = (httpx.RequestError, ssl.SSLError)
+# httpx lets the errors of an async TLS connection through as they are. A closed client raises RuntimeError.
+REQUEST_ERRORS = (httpx.RequestError, ssl.SSLError, RuntimeError)
 NOT_CONNECTED = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError)
-NOT_OF_THE_NETWORK = (httpx.LocalProtocolError, httpx.UnsupportedProtocol)
+NOT_OF_THE_NETWORK = (httpx.LocalProtocolError, httpx.UnsupportedProtocol, RuntimeError)
+# What the versions of OpenSSL make of an answer in plain HTTP.
+NOT_TLS_REASONS = ("WRONG_VERSION_NUMBER", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE")
 
 
 @dataclass(frozen=True)
@@ -83,27 +84,31 @@ class Call:
 
     def is_crossed(self, response: httpx.Response) -> bool:
         """Whether kassa has given this answer to another request."""
-        return echoed_key(response) not in (self.key, None)
+        return self._echoed_key(response) not in (sent_key(response), None)
 
     def judge_error(self, error: Exception) -> Failure:
-        """Judges an attempt that got no answer."""
-        # Only another address can help against a certificate that is not trusted.
-        is_untrusted = len(self.settings.urls) == 1 and isinstance(origin_of(error), ssl.SSLCertVerificationError)
-        is_temporary = not (is_untrusted or isinstance(error, NOT_OF_THE_NETWORK))
-        return Failure(repr(error), not isinstance(error, NOT_CONNECTED), is_temporary, cause=error)
+        """Judges an attempt that got no answer. The host's own error is raised, unless it would hide a doubt."""
+        if isinstance(error, RuntimeError) and not self.is_in_doubt:
+            raise error
+        mismatch = _tls_mismatch(error)
+        # Only another address can help against a wrong one.
+        is_temporary = not (isinstance(error, NOT_OF_THE_NETWORK) or (mismatch and len(self.settings.urls) == 1))
+        return Failure(repr(mismatch or error), not isinstance(error, NOT_CONNECTED), is_temporary, cause=error)
 
     def judge_response(self, response: httpx.Response) -> Json | Failure:
         """Returns the result or a failure, or raises a refusal."""
         status, body = response.status_code, parse_object(response)
         if self.is_crossed(response):
             return _crossed(response)
+        if echo := self._echoed_key(response):
+            self.settings.echoing.add(self.index)
         if status == 200 and body is not None and self.question.fits_result(body):
             return body
         is_temporary = response.is_success or status in TEMPORARY_STATUSES
         if status < 400 or body is None or not str(body.get("type")).startswith("urn:kassa:problem:"):
             reason = f"the answer with status {status} is not from kassa, or not for this request"
             return Failure(reason, status not in TURNED_AWAY_STATUSES, is_temporary, response)
-        if echoed_key(response) is None and not self.question.fits_problem(body):
+        if not echo and not self.question.fits_problem(body):
             return _crossed(response)
         problem = decode(Problem, body)
         may_have_arrived = status >= 500 and status not in (501, 503)
@@ -135,6 +140,9 @@ class Call:
             # The caller may repeat the call at once, and even with another client.
             self.wait = IN_DOUBT_WAIT_SECONDS if is_lost_write else 0
 
+    def _echoed_key(self, response: httpx.Response) -> str | None:
+        return echoed_key(response, is_key_expected=self.index in self.settings.echoing)
+
     def _seconds_left(self) -> float:
         # The monotonic clock stops while the system is suspended, and the wall clock can be set back.
         return self.settings.retry_seconds - max(time.monotonic() - self.start_monotonic, time.time() - self.start_wall)
@@ -144,7 +152,7 @@ def checked_key(key: str | None) -> str:
     """The caller's idempotency key, or else a random one."""
     if not key:
         return secrets.token_hex(16)
-    if not isinstance(key, str) or not re.fullmatch("[!-~]{1,255}", key):
+    if not isinstance(key, str) or not VALID_KEY.fullmatch(key):
         raise ValueError("idempotency_key must be a string of 1 to 255 visible ASCII characters")
     return key
 
@@ -152,6 +160,15 @@ def checked_key(key: str | None) -> str:
 def origin_of(error: Exception) -> object:
     """The exception that httpcore has caught at the socket, and that httpx has wrapped once more."""
     return error.__cause__.args[0] if error.__cause__ and error.__cause__.args else None
+
+
+def _tls_mismatch(error: Exception) -> object:
+    """The error of the handshake, if the certificate is not trusted or the port does not speak TLS."""
+    origin = origin_of(error) if isinstance(error, httpx.ConnectError) else None
+    # trio wraps the error a third time.
+    origin = getattr(origin, "__cause__", None) or origin
+    is_untrusted = isinstance(origin, ssl.SSLCertVerificationError)
+    return origin if is_untrusted or getattr(origin, "reason", None) in NOT_TLS_REASONS else None
 
 
 def _crossed(response: httpx.Response) -> Failure:

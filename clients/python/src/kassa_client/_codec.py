@@ -40,8 +40,13 @@ def encode_fields(fields: Mapping[str, object]) -> dict[str, Any]:
 def encode(value: object, pointer: str) -> Any:
     """Converts to the types of JSON. `pointer` names the value in an error."""
     match value:
-        case None | str() | int():
+        case None | bool():
             return value
+        # `str()` of an enum's member gives its name, and not the value that JSON carries.
+        case str():
+            return str.__str__(value)
+        case int():
+            return int(value)
         case float():
             raise TypeError(f"{pointer} is the float {value}: pass money as a str or a Decimal, and units as an int")
         case Decimal():

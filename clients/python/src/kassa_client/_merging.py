@@ -6,7 +6,7 @@ A merged request is the first attempt of each of its calls. Further attempts go 
 import asyncio
 import re
 from functools import partial
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 from ._async_connections import AsyncPool, CallersAsyncClient, Host, current_host
 from ._call import REQUEST_ERRORS, Call, Failure
@@ -36,14 +36,14 @@ class Merger:
         if not isinstance(loop, asyncio.AbstractEventLoop):
             raise NotImplementedError("the option merge needs asyncio: leave it out under trio")
         route = MERGEABLE.fullmatch(f"{call.question.method} {call.question.path}")
-        ids = tuple(unquote(it) for it in route.groups() if it) if route else ()
+        segments = [it for it in route.groups() if it] if route else []
         # A list would leave out an id that a single lookup refuses.
-        if not ids or call.question.query or not all(map(_is_valid, ids)):
+        if not segments or call.question.query or not all(map(_is_valid, segments)):
             return None
         if host not in self._turns:
             self._turns[host] = []
             loop.call_soon(self._flush, host)
-        waiter = Waiter(call, ids, loop.create_future())
+        waiter = Waiter(call, tuple(map(unquote, segments)), loop.create_future())
         self._turns[host].append(waiter)
         return await waiter.future
 
@@ -95,8 +95,9 @@ class Merger:
                 waiter.future.set_exception(error)
 
 
-def _is_valid(id: str) -> bool:
-    return len(id.encode()) <= ID_BYTES_MAX and not FORBIDDEN_IN_ID.search(id)
+def _is_valid(segment: str) -> bool:
+    id = unquote(segment)
+    return quote(id, safe="") == segment and len(id.encode()) <= ID_BYTES_MAX and not FORBIDDEN_IN_ID.search(id)
 
 
 def _answer(waiters: list[Waiter], outcome: Outcome) -> None:

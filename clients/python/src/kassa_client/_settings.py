@@ -15,7 +15,7 @@ TIMEOUT_OF_HTTPX = httpx.Timeout(5)
 
 
 class Settings:
-    """A client's checked options, and the address that the client uses at present."""
+    """A client's checked options, and what the client has learnt about its addresses."""
 
     def __init__(
         self, url: str | Sequence[str], token: str | None, retry_seconds: float, timeout: httpx.Timeout
@@ -32,6 +32,8 @@ class Settings:
         self.headers = {"Authorization": f"Bearer {token}"} if token else {}
         self.timeout = timeout
         self.current = 0
+        # The indexes of the addresses that have echoed a key. A proxy before the others may drop the header.
+        self.echoing: set[int] = set()
 
 
 def choose_timeout(timeout: object, http: httpx.Client | httpx.AsyncClient | None) -> httpx.Timeout:

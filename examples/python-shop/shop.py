@@ -54,4 +54,4 @@ def buy(order_id: UUID) -> tuple[dict[str, str], int]:
         # The worker still finds the payment, by its webhook or in Stripe's events.
         app.logger.warning("The worker has not settled %s: %s", payment.id, error)
         outcome = "pending"
-    return {"outcome": outcome, "order": order.ref, "payment": payment.id}, 200
+    return {"outcome": outcome, "order": order.id, "ref": order.ref, "payment": payment.id}, 200

@@ -53,7 +53,7 @@ export class KassaStripe {
    * Calls may come late, twice or at the same time. If this throws, the job tries again.
    */
   async settle(payment: string): Promise<Settlement> {
-    return isPaymentId(payment) ? this.#reconciler.agenda.settle(payment) : { outcome: "ignored", matters: [] };
+    return isPaymentId(payment) ? this.#reconciler.agenda.settlePayment(payment) : { outcome: "ignored", matters: [] };
   }
 
   /** Verifies one of Stripe's webhooks, settles its payment, and gives the answer for Stripe. The body must be unread. */

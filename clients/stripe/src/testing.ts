@@ -25,7 +25,7 @@ export interface StandIn {
 
 function install(): void {
   if (existsSync(INSTALLED) && readFileSync(INSTALLED).equals(readFileSync(REQUIRED))) return;
-  console.error(`Installing localstripe into ${VENV}`);
+  console.error(`Installing localstripe into ${VENV}, which may take a minute`);
   try {
     execFileSync("python3", ["-m", "venv", VENV]);
     execFileSync(PYTHON, ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--requirement", REQUIRED]);

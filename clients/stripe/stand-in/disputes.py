@@ -1,6 +1,7 @@
 """Disputes, which localstripe lacks. A test plays the customer's bank, through the routes under `/_config`."""
 # mypy: disable-error-code="import-not-found,import-untyped"
 
+import time
 from collections import defaultdict
 
 from aiohttp import web
@@ -20,7 +21,7 @@ class Dispute(StripeObject):  # type: ignore[misc]
         self.reason = "fraudulent"
         self.status = "warning_needs_response"
         self.is_charge_refundable = True
-        self.balance_transactions: list[dict[str, int | str]] = []
+        self.balance_transactions: list[object] = []
         by_payment[payment_intent].append(self)
         report("charge.dispute.created", self)
 
@@ -31,7 +32,7 @@ class Dispute(StripeObject):  # type: ignore[misc]
         events = ["closed" if status in ("won", "lost", "warning_closed") else "updated"]
         if amount is not None and "balance transactions" not in broken:
             # Earlier events share the old list, and must not change.
-            transaction: dict[str, int | str] = {"amount": amount, "currency": currency or self.currency}
+            transaction = {"amount": amount, "currency": currency or self.currency, "created": int(time.time())}
             self.balance_transactions = [*self.balance_transactions, transaction]
             events.append("funds_withdrawn" if amount < 0 else "funds_reinstated")
         for event in events:

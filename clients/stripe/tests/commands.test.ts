@@ -189,7 +189,7 @@ describe("the worker", () => {
       [sale.outcome, await buy("pm_card_visa"), await statusOf(sale.payment!)],
       ["paid", sale, "succeeded"],
     );
-    await kassa.refundOrderByRef(sale.order!, "office", { unshipped: true, reason: "test" });
+    await kassa.refundOrderByRef(sale.ref!, "office", { unshipped: true, reason: "test" });
     await eventually(async () => assert.deepEqual(await cardRefunds(sale.payment!), [725]));
     await worker.kill();
     assert.equal((await buy("pm_card_visa", `/orders/${randomUUID()}`)).outcome, "pending");

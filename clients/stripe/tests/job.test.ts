@@ -7,7 +7,17 @@ import { type TestContext, test } from "node:test";
 import { Reconciler } from "../src/job/reconciler.js";
 import { settingsFromEnv } from "../src/settings.js";
 import { advanceDispute, chargeBack, failRefund } from "./bank.js";
-import { authorize, cardRefunds, hold, refund, refundInDashboard, refundsAtStripe, ship, statusOf } from "./sales.js";
+import {
+  authorize,
+  cardRefunds,
+  hold,
+  refund,
+  refundInDashboard,
+  refundsAtStripe,
+  ship,
+  statusOf,
+  voidRefund,
+} from "./sales.js";
 import { kassa, stripe, variablesWith } from "./setup.js";
 
 const MINUTE_MS = 60_000;
@@ -71,16 +81,36 @@ test("a paid order whose reference is not its payment is listed, unless it is an
   assert.deepEqual(await catchUp(), Array(3).fill("payment_unknown 8"));
 });
 
+test("a refund that staff pay by hand as told is not sent once its payment is found", async (t) => {
+  const { job, metadata, catchUp } = startJob(t);
+  const { order } = await hold({ metadata });
+  const payment = await authorize(order, { capture_method: "automatic", metadata: {} });
+  await kassa.captureOrderByRef(order.ref, { reference: payment });
+  await refund(order, "first", { amount: "3" });
+  await catchUp();
+  assert.match(
+    job.agenda.matters()[0]!.next_step,
+    /Before you pay a refund by hand, void it and record it again as settled/,
+  );
+  await stripe.paymentIntents.update(payment, { metadata: { kassa_order: order.ref } });
+  await voidRefund(order, "first");
+  await refund(order, "by hand", { amount: "3", settled: true });
+  assert.deepEqual([await catchUp(), await cardRefunds(payment)], [["refund_mismatch 3"], []]);
+});
+
 test("a refund that gets no answer is listed as stuck, and is paid once Stripe answers", async (t) => {
-  const { metadata, catchUp } = startJob(t);
+  const { job, metadata, catchUp } = startJob(t);
   const { order, payment } = await hold({ metadata });
   await catchUp();
   await refund(order, "first", { amount: "3" });
   const { mock } = t.mock.method(stripe.refunds, "create", () => Promise.reject(new Error("500")));
   for (let tries = 1; tries < 7; tries++) assert.deepEqual(await catchUp(1), []);
   assert.deepEqual(await catchUp(1), ["stuck 8"]);
+  job.agenda.dismiss(job.agenda.matters()[0]!.id);
+  await refund(order, "second", { amount: "1" });
+  assert.deepEqual(await catchUp(), ["stuck 8"]);
   mock.restore();
-  assert.deepEqual([await catchUp(2), await cardRefunds(payment)], [[], [300]]);
+  assert.deepEqual([await catchUp(3), await cardRefunds(payment)], [[], [300, 100]]);
 });
 
 test("the state file of the example shop is continued, and what its alerts said is listed", async (t) => {

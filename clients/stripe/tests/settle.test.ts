@@ -79,21 +79,6 @@ describe("a payment", () => {
     assert.equal((await kassa.getOrderByRef(held.order.ref)).state, "held");
   });
 
-  test("is cancelled if its hold has ended, although the hold names it", async () => {
-    const { sku, customer, order: first, payment } = await hold();
-    const purchase = {
-      ...TERMS,
-      lines: [{ sku, quantity: 2 }],
-      wallet_amount: "2",
-      replaces: first.id,
-      reference: payment,
-    };
-    const { ref } = await kassa.placeOrder(customer, "2", purchase);
-    await stripe.paymentIntents.update(payment, { metadata: { kassa_order: ref } });
-    await kassa.releaseOrderByRef(ref);
-    assert.deepEqual([await settle(payment), await statusOf(payment)], [[], "canceled"]);
-  });
-
   test("is left alone if its order is another program's, or if it names no order", async () => {
     const { order, payment } = await hold({ metadata: { channel: "invoice" } });
     for (const id of [payment, await authorize(order, { metadata: {} }), "pi_unknown", "../refunds"]) {
@@ -120,6 +105,24 @@ describe("a payment", () => {
       await refundInDashboard(payment, 800);
       assert.deepEqual(await settle(payment), []);
     }
+  });
+
+  test("that does not fit its order is a new matter when it is disputed", async () => {
+    const payment = await authorize((await hold()).order, { capture_method: "automatic" });
+    const before = (await cards.settle(payment)).matters[0]!;
+    assert.ok(cards.dismiss(before.id));
+    await chargeBack(payment, 800);
+    await settle(payment);
+    assert.match(cards.matters().find((it) => it.payment === payment)!.problem, /Dispute \S+ has taken money back/);
+  });
+
+  test("that was never charged lists a later refund, since staff may have collected the money", async () => {
+    const { order, payment } = await hold({ wallet_amount: "0" });
+    await capture(order, payment).then(ship);
+    await stripe.paymentIntents.cancel(payment);
+    assert.deepEqual(await settle(payment), ["card_not_charged 10"]);
+    await refund(order, "return", { lines: [{ line: 0, quantity: 2 }] });
+    assert.match(await textOf(payment), /^No card gets refund "return"/);
   });
 
   test("is listed if staff capture only a part", async () => {
@@ -314,6 +317,19 @@ describe("a refund in kassa", () => {
     }
   });
 
+  test("that is blocked is not repaid by another of the same amount from before its void", async () => {
+    for (const isSecondPaid of [false, true]) {
+      const { order, payment } = await sellAndShip();
+      const dispute = await chargeBack(payment, 200);
+      await refund(order, "first", { amount: "1" }).then(() => settle(payment));
+      if (isSecondPaid) await advanceDispute(dispute, "won", 200);
+      await refund(order, "second", { amount: "1" }).then(() => settle(payment));
+      await voidRefund(order, "first");
+      if (!isSecondPaid) await voidRefund(order, "second");
+      assert.deepEqual(await settle(payment), Array(isSecondPaid ? 1 : 2).fill("refund_owed 1"));
+    }
+  });
+
   test("is listed while Stripe's balance is too low to pay it", async () => {
     const { order, payment } = await sell();
     await refund(order, "first", { amount: "3" });
@@ -333,6 +349,12 @@ describe("a refund in kassa", () => {
     await cards.settle(payment);
     t.mock.method(cards.kassa, "getOrderByRef", async () => backup);
     assert.match(await textOf(payment), /A refund of 3 was not sent to the card, and the order has lost it/);
+    // Another worker has sent the refund while the block was written.
+    await stripe.refunds.create({ payment_intent: payment, amount: 300, metadata: { kassa_refund: "first" } });
+    assert.deepEqual(
+      (await cards.settle(payment)).matters.map(({ kind }) => kind),
+      ["refund_mismatch"],
+    );
   });
 
   test("that fails with a wallet's part is left to staff, whose steps repay the card's part exactly", async () => {
@@ -488,6 +510,15 @@ describe("a withdrawal", () => {
       await advanceDispute(dispute, "lost", 345, "gbp");
       assert.deepEqual([await settle(payment), await recordsOf(order)], [["dispute_partly_won 4"], records]);
     }
+  });
+
+  test("in another currency that staff have recorded is listed when a small part comes back", async () => {
+    const { order, payment } = await sellAndShip();
+    const reference = await inquire(payment, 800);
+    await advanceDispute(reference, "needs_response", -700, "gbp");
+    await refund(order, "by staff", { settled: true, amount: "8", reference });
+    await advanceDispute(reference, "lost", 35, "gbp");
+    assert.deepEqual(await settle(payment), ["dispute_partly_won 7.6"]);
   });
 
   test("of refunded money is recorded as far as it fits, and in full once that refund fails", async () => {

@@ -43,18 +43,30 @@ export class Agenda {
     this.#changed.add(subject);
   }
 
-  due(): Subject[] {
+  due(kind: "orders" | "payments"): Subject[] {
     return this.unsettled.filter((subject) => {
+      if (subject.startsWith(ORDER) !== (kind === "orders")) return false;
       const retry = this.#state.retries[subject];
       return !retry || this.#changed.has(subject) || hasWaited(retry.failedAtMs, retry.waitMs);
     });
   }
 
-  /** Tries for one subject take turns, so that an older result never replaces a newer one in the list. */
-  settle(subject: Subject): Promise<Settlement> {
-    const result = Promise.allSettled([this.#running.get(subject)]).then(() => this.#try(subject));
-    this.#running.set(subject, result);
-    return result.finally(() => this.#running.get(subject) === result && this.#running.delete(subject));
+  /** Adds the order's payment to the agenda. */
+  settleOrder(subject: Subject): Promise<void> {
+    return this.#inTurn(subject, async () => {
+      const { payment, matters } = await paymentOfOrder(this.#systems, subject.slice(ORDER.length));
+      this.#list(subject, matters);
+      if (payment) this.add(payment);
+    });
+  }
+
+  settlePayment(id: string): Promise<Settlement> {
+    return this.#inTurn(id, async () => {
+      const settlement = await settlePayment(this.#systems, id);
+      // A wrong key or setting hides a payment, and resolves none of its matters.
+      this.#list(id, settlement.outcome === "ignored" ? this.#lastingMatters(id) : settlement.matters);
+      return settlement;
+    });
   }
 
   /** The oldest comes first. */
@@ -83,19 +95,21 @@ export class Agenda {
     return true;
   }
 
-  async #try(subject: Subject): Promise<Settlement> {
+  /** Tries for one subject take turns, so that an older result never replaces a newer one in the list. */
+  #inTurn<T>(subject: Subject, settle: () => Promise<T>): Promise<T> {
+    const result = Promise.allSettled([this.#running.get(subject)]).then(() => this.#try(subject, settle));
+    this.#running.set(subject, result);
+    return result.finally(() => this.#running.get(subject) === result && this.#running.delete(subject));
+  }
+
+  async #try<T>(subject: Subject, settle: () => Promise<T>): Promise<T> {
     const state = this.#state;
     this.#changed.delete(subject);
     try {
-      const settlement = subject.startsWith(ORDER)
-        ? await this.#settleOrder(subject.slice(ORDER.length))
-        : await settlePayment(this.#systems, subject);
-      // A wrong key or setting hides a payment, and resolves none of its matters.
-      const isHidden = settlement.outcome === "ignored" && !subject.startsWith(ORDER);
-      this.#list(subject, isHidden ? this.#lastingMatters(subject) : settlement.matters);
+      const result = await settle();
       delete state.retries[subject];
       if (!this.#changed.has(subject)) this.#unsettled.delete(subject);
-      return settlement;
+      return result;
     } catch (error) {
       const waitMs = Math.min(2 * (state.retries[subject]?.waitMs ?? 0) || RETRY_MIN_MS, RETRY_MAX_MS);
       state.retries[subject] = { failedAtMs: Date.now(), waitMs };
@@ -105,12 +119,6 @@ export class Agenda {
         this.#list(subject, [...this.#lastingMatters(subject), await this.#stuck(subject, error)]);
       throw error;
     }
-  }
-
-  async #settleOrder(ref: string): Promise<Settlement> {
-    const { payment, matters } = await paymentOfOrder(this.#systems, ref);
-    if (payment) this.add(payment);
-    return { outcome: "ignored", matters };
   }
 
   #lastingMatters(subject: Subject): Matter[] {
@@ -141,7 +149,9 @@ export class Agenda {
     const search = async () =>
       ref ? kassa.getOrderByRef(ref, once) : (await kassa.findOrders({ reference: subject }, once).page()).data[0];
     const order = await search().catch(() => undefined);
-    if (order) return matterOfOrder(order, payment, order.external_amount, finding);
+    // A new refund must not hide behind a dismissal.
+    if (order)
+      return matterOfOrder(order, payment, order.external_amount, { ...finding, circumstances: order.version });
     return matterAt(
       { order: ref ? { ref, customer: null, id: null } : null, payment, amount: null, currency: null },
       finding,

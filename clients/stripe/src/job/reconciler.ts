@@ -12,7 +12,7 @@ import { isOurs, type Systems } from "../settle/books.js";
 import { EVENT_TYPES, paymentOf } from "../stripe.js";
 import { messageOf } from "../text.js";
 import { Agenda, hasWaited, subjectOfOrder } from "./agenda.js";
-import { loadState, type State, writeDurably } from "./state.js";
+import { loadState, type State, type Subject, writeDurably } from "./state.js";
 
 /**
  * A refund with a wallet's part is `order.credited`, and may have a card's part too.
@@ -77,9 +77,9 @@ export class Reconciler {
     const waitMs = this.failures.has(task) ? Math.min(LIST_RETRY_MS, this.#stripeWaitMs) : this.#stripeWaitMs;
     if (hasWaited(this.#state.stripeListedAtMs, waitMs)) await this.#attempt(task, () => this.#readStripeEvents());
     const isSweeping = await this.#attempt("list kassa's orders", () => this.#sweep(signal));
-    await this.#settleDue(signal);
-    // The orders have added their payments.
-    await this.#settleDue(signal);
+    const { agenda } = this;
+    await this.#settleAll(agenda.due("orders"), (order) => agenda.settleOrder(order), signal);
+    await this.#settleAll(agenda.due("payments"), (payment) => agenda.settlePayment(payment), signal);
     return Boolean(hasMore || isSweeping);
   }
 
@@ -89,13 +89,16 @@ export class Reconciler {
     this.#saved = text;
   }
 
-  async #settleDue(signal?: AbortSignal): Promise<void> {
-    const due = this.agenda.due();
+  async #settleAll(
+    due: Subject[],
+    settle: (subject: Subject) => Promise<unknown>,
+    signal?: AbortSignal,
+  ): Promise<void> {
     do {
       const batch = due.splice(0, SUBJECTS_PER_SAVE).values();
       const settleRest = async () => {
         // The agenda has logged each failure, and keeps its subject.
-        for (const subject of batch) if (!signal?.aborted) await this.agenda.settle(subject).catch(() => {});
+        for (const subject of batch) if (!signal?.aborted) await settle(subject).catch(() => {});
       };
       await Promise.all(Array.from({ length: SUBJECTS_AT_ONCE }, settleRest));
       await this.#attempt("save the state", async () => this.save());

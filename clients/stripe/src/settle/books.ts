@@ -29,6 +29,9 @@ export const sum = (amounts: number[]): number => amounts.reduce((total, amount)
 export const listRefunds = (stripe: Stripe, payment: string): Promise<Stripe.Refund[]> =>
   stripe.refunds.list({ payment_intent: payment, limit: 100 }).autoPagingToArray({ limit: LISTED_MAX });
 
+export const listDisputes = (stripe: Stripe, payment: string): Promise<Stripe.Dispute[]> =>
+  stripe.disputes.list({ payment_intent: payment, limit: 100 }).autoPagingToArray({ limit: LISTED_MAX });
+
 export class Books {
   private constructor(
     readonly order: Order,
@@ -43,10 +46,7 @@ export class Books {
     order: Order,
     payment: Stripe.PaymentIntent,
   ): Promise<Books | undefined> {
-    const [refunds, disputes] = await Promise.all([
-      listRefunds(stripe, payment.id),
-      stripe.disputes.list({ payment_intent: payment.id, limit: 100 }).autoPagingToArray({ limit: LISTED_MAX }),
-    ]);
+    const [refunds, disputes] = await Promise.all([listRefunds(stripe, payment.id), listDisputes(stripe, payment.id)]);
     const { version } = await kassa.getOrderByRef(order.ref);
     return version === order.version ? new Books(order, payment, refunds, disputes) : undefined;
   }

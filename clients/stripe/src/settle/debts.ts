@@ -18,69 +18,64 @@ interface Debt {
   cause: string;
   /** A refund made in the dashboard may have failed before it was recorded. */
   record?: Refund;
-  /** Only a refund from this time on can have repaid the debt. */
-  sinceMs: number;
+  /** The refund at Stripe. A blocked record has none. */
+  failed?: Stripe.Refund;
 }
+
+/** A record's amounts before any void. */
+const asMade = (record: Refund): { amount: string; tax: string } => record.voided ?? record;
 
 export function* debtMatters(books: Books): Generator<Matter> {
   const debts = debtsOf(books);
-  // A repayment that has not reached the card either takes the debt over, so that the money is listed once.
-  const unused = books.order.refunds.filter(
-    (record) => record.lines.length === 0 && (!record.voided || debts.some((debt) => debt.record === record)),
-  );
-  for (const debt of debts) {
-    // An order's other refunds must not pass for the repayment, so only the exact amount counts.
-    const repayment = unused.findIndex(
-      (record) => isAfter(books, record, debt) && books.toStripe((record.voided ?? record).amount) === debt.amount,
-    );
-    if (debt.record && !debt.record.voided) yield unpaid(books, debt, debt.record);
-    else if (repayment < 0) yield owed(books, debt);
-    else unused.splice(repayment, 1);
-  }
-  yield* unitsOwed(books, debts, unused);
-  for (const { key, amount = "0", cause } of lostBlocks(books)) {
-    yield matterOfOrder(books.order, books.payment.id, amount, {
-      kind: "refund_owed",
-      about: key,
-      problem: `A refund of ${amount} was not sent to the card, and the order has lost it, as in a restore. ${cause}`,
-      nextStep: "If the customer has not got the money in another way, refund it again. Then dismiss this matter.",
-    });
-  }
-  for (const { id, amount, status, pending_reason } of books.refunds) {
-    // Other pending refunds end by themselves.
-    if (status !== "requires_action" && !(status === "pending" && pending_reason === "insufficient_funds")) continue;
-    yield matterIn(books, amount, {
-      kind: "refund_pending",
-      about: id,
-      problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which asks for an action"}.`,
-      nextStep: "See to that in Stripe's dashboard. Repay nothing by hand, because Stripe may still pay this refund.",
-    });
-  }
-}
-
-function isAfter({ order }: Books, record: Refund, debt: Debt): boolean {
-  const isLater = !debt.record || order.refunds.indexOf(record) > order.refunds.indexOf(debt.record);
-  return isLater && Date.parse(record.time) >= debt.sinceMs;
+  const { open, spare } = matchRepayments(books, debts);
+  for (const debt of open)
+    yield debt.record && !debt.record.voided ? unpaid(books, debt, debt.record) : owed(books, debt);
+  yield* unitsOwed(books, debts, spare);
+  yield* lostDebts(books);
+  yield* pendingRefunds(books);
 }
 
 function debtsOf(books: Books): Debt[] {
   const debts: Debt[] = [];
   for (const record of books.order.refunds) {
     const [sent, block] = [books.sentFor(record.id), blockOf(books, record)];
-    const debt = { about: record.id, amount: books.toStripe((record.voided ?? record).amount), record };
+    const debt = { about: record.id, amount: books.toStripe(asMade(record).amount), record };
     if (block) {
-      debts.push({ ...debt, cause: block, sinceMs: 0 });
+      debts.push({ ...debt, cause: block });
     } else if (sent[0] && sent.every(hasFailed) && (record.voided || record.external_amount !== "0")) {
-      debts.push({ ...debt, cause: causeOf(sent[0]), sinceMs: Date.parse((record.voided ?? record).time) });
+      debts.push({ ...debt, cause: causeOf(sent[0]), failed: sent[0] });
     }
   }
-  for (const refund of books.refunds.filter(hasFailed)) {
-    if (debts.some(({ about }) => about === kassaIdOf(refund))) continue;
-    const record = books.recordsOf(refund.id).at(-1);
-    const sinceMs = record?.voided ? Date.parse(record.voided.time) : refund.created * 1000;
-    debts.push({ about: refund.id, amount: refund.amount, cause: causeOf(refund), record, sinceMs });
+  for (const failed of books.refunds.filter(hasFailed)) {
+    if (debts.some(({ about }) => about === kassaIdOf(failed))) continue;
+    const record = books.recordsOf(failed.id).at(-1);
+    debts.push({ about: failed.id, amount: failed.amount, cause: causeOf(failed), record, failed });
   }
   return debts;
+}
+
+/** Returns the debts that nothing has repaid, and the records without lines that repay no debt. */
+function matchRepayments(books: Books, debts: Debt[]): { open: Debt[]; spare: Refund[] } {
+  const isDebt = (record: Refund) => debts.some((debt) => debt.record === record);
+  const records = books.order.refunds;
+  function repays(record: Refund, debt: Debt): boolean {
+    // An order's other refunds must not pass for the repayment, so only the exact amount counts.
+    if (books.toStripe(asMade(record).amount) !== debt.amount) return false;
+    if (!debt.record) return Date.parse(record.time) >= debt.failed!.created * 1000;
+    if (!debt.record.voided || records.indexOf(record) <= records.indexOf(debt.record)) return false;
+    // Staff may give store credit or refund in the dashboard before they void a blocked record. Anything else that early is another refund.
+    const isForCard = record.reference === null && (record.external_amount !== "0" || isDebt(record));
+    return (!debt.failed && !isForCard) || Date.parse(record.time) >= Date.parse(debt.record.voided.time);
+  }
+  // A repayment that has not reached the card either takes the debt over, so that the money is listed once.
+  const spare = new Set(records.filter((record) => record.lines.length === 0 && (!record.voided || isDebt(record))));
+  const open: Debt[] = [];
+  for (const debt of debts) {
+    const repayment = [...spare].find((record) => repays(record, debt));
+    if (repayment) spare.delete(repayment);
+    else open.push(debt);
+  }
+  return { open, spare: [...spare] };
 }
 
 function causeOf({ id, failure_reason }: Stripe.Refund): string {
@@ -88,9 +83,9 @@ function causeOf({ id, failure_reason }: Stripe.Refund): string {
 }
 
 /** A dispute gives the customer the same money. Each change of that reopens a dismissed matter. */
-function disputeCaution(books: Books, { cause }: Debt): { caution: string; circumstances: number } {
+function disputeCaution(books: Books, { failed }: Debt): { caution: string; circumstances: number } {
   const disputed = sum(disputesOf(books).map(({ amount }) => amount));
-  const isComing = books.disputes.length === 0 && cause.includes("charge_for_pending_refund_disputed");
+  const isComing = books.disputes.length === 0 && failed?.failure_reason === "charge_for_pending_refund_disputed";
   const caution = disputed > 0 || isComing ? "Repay disputed money only if the dispute is won. " : "";
   return { caution, circumstances: disputed };
 }
@@ -125,9 +120,9 @@ function owed(books: Books, debt: Debt): Matter {
 
 /**
  * Units that came back for less than their value, because a dispute had paid for them or was about to.
- * `others` are the records without lines that repay no debt.
+ * `spare` are the records without lines that repay no debt.
  */
-function* unitsOwed(books: Books, debts: Debt[], others: Refund[]): Generator<Matter> {
+function* unitsOwed(books: Books, debts: Debt[], spare: Refund[]): Generator<Matter> {
   const { lines, refunds: records, currency } = books.order;
   const returned = sum(disputesOf(books).map((dispute) => dispute.returned));
   const shortfallOf = (record: Refund) => {
@@ -135,15 +130,15 @@ function* unitsOwed(books: Books, debts: Debt[], others: Refund[]): Generator<Ma
       return (books.toStripe(lines[line]!.total) * quantity) / lines[line]!.quantity;
     });
     // A debt is listed by itself.
-    const counted = debts.some((debt) => debt.record === record) ? (record.voided ?? record) : record;
+    const counted = debts.some((debt) => debt.record === record) ? asMade(record) : record;
     const shortfall = sum(values) - books.toStripe(counted.amount);
     // kassa rounds each line's share.
     return shortfall >= values.length * coinOf(currency) ? shortfall : 0;
   };
   const first = records.findIndex((record) => shortfallOf(record) > 0);
   if (returned === 0 || first < 0) return;
-  const paid = others.filter((record) => record.reference !== null || records.indexOf(record) > first);
-  const unpaidValue = sum(records.map(shortfallOf)) - sum(paid.map((it) => books.toStripe((it.voided ?? it).amount)));
+  const paid = spare.filter((record) => record.reference !== null || records.indexOf(record) > first);
+  const unpaidValue = sum(records.map(shortfallOf)) - sum(paid.map((it) => books.toStripe(asMade(it).amount)));
   const amount = Math.floor(Math.min(returned, unpaidValue));
   if (amount < coinOf(currency)) return;
   yield matterIn(books, amount, {
@@ -151,4 +146,28 @@ function* unitsOwed(books: Books, debts: Debt[], others: Refund[]): Generator<Ma
     problem: "A dispute's money is back, and units of the order were cancelled or returned for less than their value.",
     nextStep: `Refund ${books.format(amount)}, without lines. If the customer is owed nothing, dismiss this matter.`,
   });
+}
+
+function* lostDebts(books: Books): Generator<Matter> {
+  for (const { key, amount = "0", cause } of lostBlocks(books)) {
+    yield matterOfOrder(books.order, books.payment.id, amount, {
+      kind: "refund_owed",
+      about: key,
+      problem: `A refund of ${amount} was not sent to the card, and the order has lost it, as in a restore. ${cause}`,
+      nextStep: "If the customer has not got the money in another way, refund it again. Then dismiss this matter.",
+    });
+  }
+}
+
+function* pendingRefunds(books: Books): Generator<Matter> {
+  for (const { id, amount, status, pending_reason } of books.refunds) {
+    // Other pending refunds end by themselves.
+    if (status !== "requires_action" && !(status === "pending" && pending_reason === "insufficient_funds")) continue;
+    yield matterIn(books, amount, {
+      kind: "refund_pending",
+      about: id,
+      problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which asks for an action"}.`,
+      nextStep: "See to that in Stripe's dashboard. Repay nothing by hand, because Stripe may still pay this refund.",
+    });
+  }
 }

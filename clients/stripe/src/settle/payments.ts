@@ -5,6 +5,7 @@ import { isRefused, type Kassa, type Order } from "kassa-client/exact";
 import Stripe from "stripe";
 import { fromStripeAmount, toStripeAmount } from "../currencies.js";
 import { findPayment, isRefusedByStripe } from "../stripe.js";
+import { quote } from "../text.js";
 import { Books, isOurs, type Systems, sum } from "./books.js";
 import { correctOrder } from "./corrections.js";
 import { debtMatters } from "./debts.js";
@@ -49,31 +50,21 @@ export async function settlePayment(systems: Systems, id: string): Promise<Settl
 async function settleOnce(systems: Systems, id: string): Promise<Settlement | undefined> {
   const { kassa, stripe } = systems;
   const readAtMs = Date.now();
-  let payment = await findPayment(stripe, id);
-  const ref = payment?.metadata.kassa_order;
+  const found = await findPayment(stripe, id);
+  const ref = found?.metadata.kassa_order;
   // The Stripe account and the cluster may serve other programs too.
-  if (!payment || !ref) return { outcome: "ignored", matters: [] };
-  let order = await findOrder(kassa, ref);
-  if (!order) return strayPayment(stripe, payment, undefined);
-  if (!isOurs(systems, order)) return { outcome: "ignored", matters: [] };
+  if (!found || !ref) return { outcome: "ignored", matters: [] };
+  const named = await findOrder(kassa, ref);
+  if (!named) return strayPayment(stripe, found, undefined);
+  if (!isOurs(systems, named)) return { outcome: "ignored", matters: [] };
 
-  const isRightCurrency = payment.currency.toUpperCase() === order.currency;
-  if (payment.status === "requires_capture") {
-    const isRightAmount = isRightCurrency && payment.amount === toStripeAmount(order.external_amount, order.currency);
-    if (isRightAmount) order = await captureOrder(kassa, ref, id);
-    else
-      systems.log(
-        `Payment ${id} is cancelled, because it is not for the ${order.external_amount} ${order.currency} of order ${ref}`,
-      );
-    // The order may have been captured for this very payment.
-    if (isRightAmount && order.state === "paid" && order.reference === null)
-      return strayPayment(stripe, payment, order);
-    payment = isRightAmount && isPaidBy(order, id) ? await captureCard(stripe, id) : await cancel(stripe, id);
-    // Another call may have captured the order after it was read here.
-    if (payment.status === "succeeded" && !isPaidBy(order, id)) return undefined;
-  }
-
-  if (!isPaidBy(order, id)) return strayPayment(stripe, payment, order);
+  const isAuthorized = found.status === "requires_capture";
+  const { order, payment } = isAuthorized
+    ? await endAuthorization(systems, named, found)
+    : { order: named, payment: found };
+  // Another call may have captured the order after it was read here.
+  if (isAuthorized && payment.status === "succeeded" && order.reference !== id) return undefined;
+  if (order.reference !== id) return strayPayment(stripe, payment, order);
   if (payment.status === "canceled") return { outcome: "canceled", matters: await undoSale(kassa, order, id) };
   if (payment.status !== "succeeded") {
     // Only `succeeded` and `canceled` are final. A declined capture may leave the payment open for another card, so close such a payment.
@@ -82,15 +73,29 @@ async function settleOnce(systems: Systems, id: string): Promise<Settlement | un
     else if (status === payment.status) throw new Error(`The order is paid, but payment ${id} is still ${status}.`);
     return undefined;
   }
-  if (!isRightCurrency) return strayPayment(stripe, payment, order);
+  if (payment.currency.toUpperCase() !== order.currency) return strayPayment(stripe, payment, order);
 
   const books = await Books.read(systems, order, payment);
   if (!books || (await correctOrder(kassa, books)) || (await payRefunds(systems, books, readAtMs))) return undefined;
   return { outcome: "paid", matters: [...debtMatters(books), ...mismatchMatters(books), ...goodsMatters(books)] };
 }
 
-/** A shop may give a hold its `reference` in advance, so that alone proves nothing. */
-const isPaidBy = ({ state, reference }: Order, payment: string) => state === "paid" && reference === payment;
+/** Captures the order and then the card, or cancels the authorization. Returns both as they are afterwards. */
+async function endAuthorization(
+  { kassa, stripe, log }: Systems,
+  held: Order,
+  payment: Stripe.PaymentIntent,
+): Promise<{ order: Order; payment: Stripe.PaymentIntent }> {
+  const [{ id, amount }, { ref, currency, external_amount }] = [payment, held];
+  if (payment.currency.toUpperCase() !== currency || amount !== toStripeAmount(external_amount, currency)) {
+    log(`Payment ${id} is cancelled, because it is not for the ${external_amount} ${currency} of order ${ref}`);
+    return { order: held, payment: await cancel(stripe, id) };
+  }
+  const order = await captureOrder(kassa, ref, id);
+  // The order may have been captured for this very payment, so staff decide.
+  if (order.state === "paid" && order.reference === null) return { order, payment };
+  return { order, payment: order.reference === id ? await captureCard(stripe, id) : await cancel(stripe, id) };
+}
 
 /** Returns the order after the end of its hold. Its `reference` tells whether this payment has won. */
 async function captureOrder(kassa: Kassa, ref: string, reference: string): Promise<Order> {
@@ -134,17 +139,28 @@ async function undoSale(kassa: Kassa, { ref, voided_shipments }: Order, payment:
   } catch (error) {
     if (!isRefused(error, "already_shipped")) throw error;
   }
-  // Staff may have shipped units or given store credit in the meantime.
-  const order = await kassa.getOrderByRef(ref);
+  return [...unchargedMatters(await kassa.getOrderByRef(ref), payment)];
+}
+
+/** Staff may have shipped units or given store credit before the sale was undone, and may refund later. */
+function* unchargedMatters(order: Order, payment: string): Generator<Matter> {
   const cardPartOf = (part: { external_amount: string }) => toStripeAmount(part.external_amount, order.currency);
   const owed = cardPartOf(order) - sum(order.refunds.map(cardPartOf));
-  if (owed <= 0) return [];
-  return [
-    matterOfOrder(order, payment, fromStripeAmount(owed, order.currency), {
+  if (owed > 0) {
+    yield matterOfOrder(order, payment, fromStripeAmount(owed, order.currency), {
       kind: "card_not_charged",
       problem: "The card could not be charged, and the customer has got goods or store credit from this order.",
+      nextStep: "Collect the amount, unless that is done, or write it off with a refund. Then dismiss this matter.",
+    });
+  }
+  for (const { id, external_amount, unshipped } of order.refunds) {
+    if (unshipped || external_amount === "0") continue;
+    yield matterOfOrder(order, payment, external_amount, {
+      kind: "card_not_charged",
+      about: id,
+      problem: `No card gets refund ${quote(id)}, because the card was never charged.`,
       nextStep:
-        "Collect the amount and dismiss this matter, or write it off with a refund, which pays nothing to the card.",
-    }),
-  ];
+        "If the order's amount was collected in another way, repay this refund there. Then dismiss this matter.",
+    });
+  }
 }

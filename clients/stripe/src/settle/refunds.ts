@@ -6,7 +6,7 @@
 
 import { createHash } from "node:crypto";
 import type { Refund } from "kassa-client/exact";
-import { isRefusedByStripe } from "../stripe.js";
+import { isRefusedByStripe, kassaIdOf } from "../stripe.js";
 import { escapeInvisible, quote } from "../text.js";
 import type { Books, Systems } from "./books.js";
 import { mismatchesOf } from "./mismatches.js";
@@ -22,7 +22,7 @@ const [MARK_KEY_LENGTH, MARK_VALUE_LENGTH] = [40, 400];
 
 /** A record's id may have characters that a header or a key of metadata cannot carry. */
 const hashOf = (id: string) => createHash("sha256").update(id).digest("hex");
-const markOf = ({ id }: Refund) => (MARK_PREFIX + hashOf(id)).slice(0, MARK_KEY_LENGTH);
+const markOf = (id: string) => (MARK_PREFIX + hashOf(id)).slice(0, MARK_KEY_LENGTH);
 
 /** A mark begins with the record's amount, in case a restore loses the record. */
 function parseMark(text: string): { amount?: string; cause: string } {
@@ -32,14 +32,15 @@ function parseMark(text: string): { amount?: string; cause: string } {
 
 /** Why the record is blocked, if it is and Stripe has no refund for it. */
 export function blockOf(books: Books, record: Refund): string | undefined {
-  const mark = books.payment.metadata[markOf(record)];
+  const mark = books.payment.metadata[markOf(record.id)];
   return mark && books.sentFor(record.id).length === 0 ? parseMark(mark).cause : undefined;
 }
 
-/** The marks whose records the order lacks. */
-export function lostBlocks({ payment, order }: Books): { key: string; amount?: string; cause: string }[] {
+/** The marks whose records the order lacks, unless another worker sent the record while the mark was written. */
+export function lostBlocks({ payment, order, refunds }: Books): { key: string; amount?: string; cause: string }[] {
+  const ids = [...order.refunds.map(({ id }) => id), ...refunds.flatMap((refund) => kassaIdOf(refund) || [])];
   return Object.entries(payment.metadata)
-    .filter(([key]) => key.startsWith(MARK_PREFIX) && !order.refunds.some((record) => markOf(record) === key))
+    .filter(([key]) => key.startsWith(MARK_PREFIX) && !ids.some((id) => markOf(id) === key))
     .map(([key, text]) => ({ key, ...parseMark(text) }));
 }
 
@@ -54,7 +55,7 @@ export async function payRefunds(systems: Systems, books: Books, readAtMs: numbe
     if (Math.abs(Date.now() - readAtMs) > BOOKS_AGE_MAX_MS) return true;
     const obstacle = doubtAbout(books, record) ?? (await refundCard(systems, books, record));
     if (obstacle === undefined) continue;
-    const metadata = { [markOf(record)]: [...`${record.amount}: ${obstacle}`].slice(0, MARK_VALUE_LENGTH).join("") };
+    const metadata = { [markOf(record.id)]: [...`${record.amount}: ${obstacle}`].slice(0, MARK_VALUE_LENGTH).join("") };
     await systems.stripe.paymentIntents.update(books.payment.id, { metadata });
     // Another worker may have paid the record just before.
     return true;
@@ -96,7 +97,6 @@ async function refundCard({ stripe, log }: Systems, books: Books, record: Refund
       { payment_intent: payment, amount, metadata: { kassa_refund: record.id } },
       { idempotencyKey: `${payment}-${hashOf(record.id)}` },
     );
-    books.refunds.push(refund);
     log(`Stripe pays ${books.format(amount)} of payment ${payment} back, as ${refund.id}`);
     return undefined;
   } catch (error) {

@@ -5,9 +5,10 @@ import type Stripe from "stripe";
 import { fromStripeAmount, isSupported } from "../currencies.js";
 import { findPayment, hasFailed } from "../stripe.js";
 import { quote } from "../text.js";
-import { isOurs, listRefunds, type Systems, sum } from "./books.js";
+import { isOurs, listDisputes, listRefunds, type Systems, sum } from "./books.js";
 import { type Matter, matterAt, matterOfOrder } from "./matters.js";
 import type { Settlement } from "./payments.js";
+import { withheldBy } from "./withdrawals.js";
 
 /** `ref` may be any text that somebody has put into a payment's metadata. */
 export async function findOrder(kassa: Kassa, ref: string): Promise<Order | undefined> {
@@ -40,21 +41,31 @@ export async function strayPayment(
     amount: isSupported(currency) ? fromStripeAmount(kept, currency) : null,
     currency,
   };
+  const disputes = isCharged ? (await listDisputes(stripe, payment.id)).filter((it) => withheldBy(it) > 0) : [];
+  const disputed = disputes.map(({ id, status }) => ` Dispute ${id} has taken money back, and is ${status}.`).join("");
   const matter = matterAt(place, {
     kind: "charge_mismatch",
-    problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${whyStray(payment, order)}.`,
-    nextStep:
-      order?.state === "held" && order.currency === currency
-        ? `If the amount is right, capture the order with the reference ${payment.id}. Otherwise refund the payment at Stripe.`
-        : `${isCharged ? "Refund" : "Cancel"} the payment at Stripe. If the customer gets the goods, ${isCharged ? "" : "capture the payment instead, and "}dismiss this matter. No refund in kassa will reach this card.`,
-    circumstances: [isCharged, order?.state],
+    problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${whyStray(payment, order)}.${disputed}`,
+    nextStep: disputed
+      ? "Answer the dispute at Stripe, and refund nothing meanwhile. kassa cannot record a loss here: book it elsewhere, and dismiss this matter."
+      : stepForStray(payment, order),
+    circumstances: [isCharged, order?.state, disputes.map(withheldBy)],
   });
   return { outcome: "needs_staff", matters: [matter] };
+}
+
+function stepForStray({ id, status, currency }: Stripe.PaymentIntent, order: Order | undefined): string {
+  if (order?.state === "held" && order.currency === currency.toUpperCase()) {
+    return `If the amount is right, capture the order with the reference ${id}. Otherwise refund the payment at Stripe.`;
+  }
+  const [keep, undo] = status === "succeeded" ? ["", "refund"] : ["capture the payment at Stripe and ", "cancel"];
+  return `If the customer gets the goods, ${keep}dismiss this matter: no refund in kassa will reach this card. Otherwise ${undo} the payment at Stripe.`;
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {
   if (!order)
     return "kassa does not have its order. The order may be lost in a restore, or be in another cluster, which then owns this payment";
+  if (order.replaced_by) return `the order was replaced by ${quote(order.replaced_by)}`;
   if (order.state !== "paid") return `the order is ${order.state}`;
   if (order.reference === null) return "the order was captured without a reference, perhaps for this payment";
   if (order.reference === payment.id) return "the order has another currency";
@@ -75,9 +86,10 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
     : `Stripe has no payment with the order's reference, ${reference === null ? "null" : quote(reference)}.`;
   const matter = matterOfOrder(order, payment?.id ?? null, external_amount, {
     kind: "payment_unknown",
-    problem: `The order is paid in kassa, but none of its refunds will reach a card. ${why}`,
+    problem: `The order is paid in kassa, but its payment is not found, so its refunds wait. ${why}`,
     nextStep:
-      "Check that the money has arrived, pay the order's refunds by hand, and dismiss this matter. " +
+      "First check the worker's key and the payment's metadata, and restart the worker: the waiting refunds may then be paid. " +
+      "Before you pay a refund by hand, void it and record it again as settled, so that it is never sent. " +
       "If such orders are not paid through Stripe, narrow KASSA_STRIPE_ORDERS.",
     circumstances: refunded,
   });

@@ -1,5 +1,6 @@
 // A withdrawal is money that has left at Stripe without kassa: a dispute, or a refund made in the dashboard.
 
+import type { Refund } from "kassa-client/exact";
 import type Stripe from "stripe";
 import { hasFailed, kassaIdOf } from "../stripe.js";
 import { type Books, isAutomatic, sum } from "./books.js";
@@ -34,25 +35,32 @@ function ofRefund(refund: Stripe.Refund): Withdrawal {
 
 /** The status alone does not say where the money is, so the balance transactions decide. An inquiry has none. */
 function ofDispute(books: Books, dispute: Stripe.Dispute): Withdrawal {
-  const { id, currency, status, balance_transactions: transactions } = dispute;
-  const taken = transactions.filter(({ amount }) => amount < 0).map(({ amount }) => -amount);
-  const given = transactions.filter(({ amount }) => amount > 0);
-  const withheld = -sum(transactions.map(({ amount }) => amount));
-  const costing = (exact: number): Withdrawal => {
-    const amount = books.toStripe(books.toKassa(Math.max(exact, 0)));
-    const returned = given.length > 0 ? Math.max(dispute.amount - amount, 0) : 0;
-    return { id, amount, returned, reason: `disputed: ${dispute.reason}` };
-  };
-  if (!taken[0] || transactions.every((it) => it.currency === currency)) return costing(withheld);
+  const { id, currency, balance_transactions: transactions } = dispute;
+  const isConverted = transactions.some((it) => it.amount < 0 && it.currency !== currency);
+  const { cost, estimate } = isConverted ? convertedCostOf(books, dispute) : { cost: withheldBy(dispute) };
+  const amount = books.toStripe(books.toKassa(Math.max(cost, 0)));
+  const returned = transactions.some((it) => it.amount > 0) ? Math.max(dispute.amount - amount, 0) : 0;
+  return { id, amount, returned, estimate, reason: `disputed: ${dispute.reason}` };
+}
 
-  // The account has another currency, and each transaction has the exchange rate of its day.
-  const share = withheld / taken[0];
-  const isLastTaken = taken.length > given.length;
-  if (isLastTaken && share >= 1 - RATE_DRIFT_MAX) return costing(dispute.amount);
+/** In the account's currency. */
+export const withheldBy = (dispute: Stripe.Dispute): number =>
+  sum(dispute.balance_transactions.map(({ amount }) => -amount));
+
+/** The account has another currency than the order, and each transaction has the exchange rate of its day. */
+function convertedCostOf(books: Books, dispute: Stripe.Dispute): { cost: number; estimate?: number } {
+  const { id, amount, status, balance_transactions: transactions } = dispute;
+  const taken = transactions.filter((it) => it.amount < 0);
+  const share = withheldBy(dispute) / -taken[0]!.amount;
+  const isLastTaken = taken.length > transactions.filter((it) => it.amount > 0).length;
+  if (isLastTaken && share >= 1 - RATE_DRIFT_MAX) return { cost: amount };
   // Stripe leaves a partly won dispute `lost`. A won dispute that goes to appeal changes its status, and moves no money.
-  if (!isLastTaken && (status === "won" || (status !== "lost" && share <= RATE_DRIFT_MAX))) return costing(0);
-  const [recorded, estimate] = [books.settledFor(id), Math.max(Math.round(share * dispute.amount), 0)];
-  const isByStaff = recorded > 0 && books.recordsOf(id).every((record) => record.voided || !isAutomatic(record));
-  if (isByStaff && Math.abs(recorded - estimate) <= RATE_DRIFT_MAX * dispute.amount) return costing(recorded);
-  return { ...costing(dispute.amount), estimate };
+  const isAllBack = status === "won" || (status !== "lost" && share <= RATE_DRIFT_MAX);
+  if (!isLastTaken && isAllBack) return { cost: 0 };
+
+  const [recorded, estimate] = [books.settledFor(id), Math.max(Math.round(share * amount), 0)];
+  const movedAtMs = 1000 * Math.max(...transactions.map(({ created }) => created));
+  const isAnswer = (record: Refund) => !record.voided && !isAutomatic(record) && Date.parse(record.time) >= movedAtMs;
+  const isPlausible = recorded < amount && Math.abs(recorded - estimate) <= RATE_DRIFT_MAX * amount;
+  return isPlausible && books.recordsOf(id).some(isAnswer) ? { cost: recorded } : { cost: amount, estimate };
 }

@@ -19,5 +19,9 @@ tsc --project clients/typescript
 npm --prefix clients/stripe run --silent build
 ruff check clients/stripe/stand-in examples/python-shop
 ruff format --check clients/stripe/stand-in examples/python-shop
-MYPYPATH=clients/python/src mypy --strict clients/stripe/stand-in examples/python-shop
+# Stripe's types keep mypy busy, while the tests mostly wait.
+MYPYPATH=clients/python/src mypy --strict clients/stripe/stand-in examples/python-shop &
+types=$!
+trap wait EXIT
 npm --prefix clients/stripe --silent test
+wait "$types"

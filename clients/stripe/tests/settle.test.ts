@@ -104,6 +104,8 @@ describe("a payment", () => {
       assert.deepEqual(await settle(payment), ["charge_mismatch 8"]);
       await refundInDashboard(payment, 800);
       assert.deepEqual(await settle(payment), []);
+      await chargeBack(payment, 800);
+      assert.deepEqual(await settle(payment), ["charge_mismatch 8"]);
     }
   });
 
@@ -403,6 +405,32 @@ describe("a refund in kassa", () => {
     assert.deepEqual([await settle(payment), await recordsOf(order)], [["refund_owed 3"], ["voided", "voided", "0"]]);
   });
 
+  test("that a restore has lost leaves its unit listed, until staff cancel that for 0", async () => {
+    const { order, payment } = await sell();
+    const lost = await stripe.refunds.create({
+      payment_intent: payment,
+      amount: 500,
+      metadata: { kassa_refund: "lost" },
+    });
+    assert.match(await textOf(payment), /cancel or return those with "amount": "0"/);
+    await refund(order, "again", { amount: "5", settled: true, reference: lost.id });
+    assert.deepEqual(await settle(payment), ["parcel_open 5"]);
+    await refund(order, "unit", { ...ONE_UNIT, amount: "0" }).then(ship);
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [500]]);
+  });
+
+  test("that has failed is not repaid by an older dashboard refund that staff record again", async () => {
+    const { order, payment } = await sellAndShip();
+    const { id: reference } = await refundInDashboard(payment, 200);
+    await settle(payment);
+    const { refunds } = await refund(order, "second", { amount: "2" });
+    await settle(payment);
+    await failRefund((await refundsAtStripe(payment))[0]!).then(() => settle(payment));
+    await voidRefund(order, refunds[0]!.id);
+    await refund(order, "with its tax", { amount: "2", settled: true, reference });
+    assert.deepEqual(await settle(payment), ["refund_owed 2"]);
+  });
+
   test("is listed if it is voided after its payment, paid twice, or settled without Stripe's id", async () => {
     const { order, payment } = await sellAndShip();
     await refund(order, "voided", { amount: "1" });
@@ -452,6 +480,14 @@ describe("a withdrawal", () => {
       assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [1000]]);
     });
   }
+
+  test("that never happens lists the units that were cancelled for 0 during the inquiry", async () => {
+    const { order, payment } = await sell({ wallet_amount: "0" });
+    const inquiry = await inquire(payment, 1000);
+    await refund(order, "cancel", { unshipped: true, amount: "0" });
+    await advanceDispute(inquiry, "warning_closed");
+    assert.deepEqual(await settle(payment), ["units_owed 10"]);
+  });
 
   test("follows a dispute's money, from an inquiry to a late win", async () => {
     const { order, payment } = await sellAndShip();

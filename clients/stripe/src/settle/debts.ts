@@ -61,6 +61,8 @@ function matchRepayments(books: Books, debts: Debt[]): { open: Debt[]; spare: Re
   function repays(record: Refund, debt: Debt): boolean {
     // An order's other refunds must not pass for the repayment, so only the exact amount counts.
     if (books.toStripe(asMade(record).amount) !== debt.amount) return false;
+    // Staff record old money again to correct its tax, or after a restore.
+    if (isOlderMoney(books, record, debt)) return false;
     if (!debt.record) return Date.parse(record.time) >= debt.failed!.created * 1000;
     if (!debt.record.voided || records.indexOf(record) <= records.indexOf(debt.record)) return false;
     // Staff may give store credit or refund in the dashboard before they void a blocked record. Anything else that early is another refund.
@@ -76,6 +78,16 @@ function matchRepayments(books: Books, debts: Debt[]): { open: Debt[]; spare: Re
     else open.push(debt);
   }
   return { open, spare: [...spare] };
+}
+
+/** Whether a settled record stands for a refund at Stripe, or a dispute, that came before the debt's refund. */
+function isOlderMoney(books: Books, { reference }: Refund, debt: Debt): boolean {
+  if (reference === null || !debt.record) return false;
+  const records = books.order.refunds;
+  if (records.indexOf(books.recordsOf(reference)[0]!) < records.indexOf(debt.record)) return true;
+  // A record may be blocked because it repeats older money that the order lacked. A record that was sent is a refund of its own.
+  const created = books.refunds.find(({ id }) => id === reference)?.created;
+  return debt.failed !== undefined && created !== undefined && created < debt.failed.created;
 }
 
 function causeOf({ id, failure_reason }: Stripe.Refund): string {
@@ -143,7 +155,8 @@ function* unitsOwed(books: Books, debts: Debt[], spare: Refund[]): Generator<Mat
   if (amount < coinOf(currency)) return;
   yield matterIn(books, amount, {
     kind: "units_owed",
-    problem: "A dispute's money is back, and units of the order were cancelled or returned for less than their value.",
+    problem:
+      "A dispute or an inquiry has ended without this money, and units of the order were cancelled or returned for less than their value.",
     nextStep: `Refund ${books.format(amount)}, without lines. If the customer is owed nothing, dismiss this matter.`,
   });
 }

@@ -1,6 +1,7 @@
 // Stripe says how much money went back, but not for which goods. So a withdrawal may leave a parcel and a tax to staff.
 
 import { coinOf } from "../currencies.js";
+import { kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, isAutomatic, sum } from "./books.js";
 import { type Matter, matterIn } from "./matters.js";
@@ -8,11 +9,13 @@ import { withdrawalsOf } from "./withdrawals.js";
 
 export function* goodsMatters(books: Books): Generator<Matter> {
   const { fulfilment, refunds: records, refunded, total } = books.order;
-  const withdrawn = sum(withdrawalsOf(books).map(({ amount }) => amount));
+  // After a restore, staff record our own lost refunds as settled, and the units of those may be committed again.
+  const restored = books.refunds.filter(kassaIdOf).map(({ id }) => books.settledFor(id));
+  const withdrawn = sum([...withdrawalsOf(books).map(({ amount }) => amount), ...restored]);
   if (withdrawn > 0 && (fulfilment === "open" || fulfilment === "partial")) {
     yield matterIn(books, withdrawn, {
       kind: "parcel_open",
-      problem: `A dispute or a refund in the dashboard has taken ${books.format(withdrawn)} back, and the order is still among the parcels to pack.`,
+      problem: `A dispute or a refund at Stripe has taken ${books.format(withdrawn)} back, and the order is still among the parcels to pack.`,
       nextStep: 'Cancel the units that this money was for, with "amount": "0". Ship the others.',
     });
   }

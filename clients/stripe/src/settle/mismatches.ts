@@ -38,7 +38,9 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
       problem: `Stripe has paid ${books.format(paid)} as ${refunds.join(" and ")} for refund ${quote(label)}, but the order records ${books.format(recorded)}.`,
       nextStep:
         "Void any refund that misstates or repeats this money. Then record what the card got as a settled refund, " +
-        "with Stripe's id (re_…) as its reference. Until the order has all that the card got, no further refund of it is paid.",
+        "with Stripe's id (re_…) as its reference. " +
+        'If it was for units, cancel or return those with "amount": "0": the default pays again. ' +
+        "Until the order has all that the card got, no further refund of it is paid.",
     });
   }
   const known = new Set([...books.refunds, ...books.disputes].map(({ id }) => id));

@@ -32,16 +32,18 @@ export async function strayPayment(
   const refunds = isCharged ? await listRefunds(stripe, payment.id) : [];
   const refunded = sum(refunds.filter((refund) => !hasFailed(refund)).map(({ amount }) => amount));
   const kept = (isCharged ? payment.amount_received : payment.amount) - refunded;
-  if (kept <= 0) return { outcome: "canceled", matters: [] };
+  const disputes = isCharged ? (await listDisputes(stripe, payment.id)).filter((it) => withheldBy(it) > 0) : [];
+  // A customer can dispute money that was already refunded.
+  const atStake = Math.max(kept, sum(disputes.map(({ amount }) => amount)));
+  if (atStake <= 0) return { outcome: "canceled", matters: [] };
 
   const currency = payment.currency.toUpperCase();
   const place = {
     order: { ref: payment.metadata.kassa_order!, customer: order?.customer ?? null, id: order?.id ?? null },
     payment: payment.id,
-    amount: isSupported(currency) ? fromStripeAmount(kept, currency) : null,
+    amount: isSupported(currency) ? fromStripeAmount(atStake, currency) : null,
     currency,
   };
-  const disputes = isCharged ? (await listDisputes(stripe, payment.id)).filter((it) => withheldBy(it) > 0) : [];
   const disputed = disputes.map(({ id, status }) => ` Dispute ${id} has taken money back, and is ${status}.`).join("");
   const matter = matterAt(place, {
     kind: "charge_mismatch",

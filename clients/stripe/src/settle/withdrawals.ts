@@ -12,7 +12,7 @@ export interface Withdrawal {
   id: string;
   /** What the withdrawal costs the shop at present, without fees. */
   amount: number;
-  /** How much a dispute has taken and given back. */
+  /** How much a dispute has taken and given back, or an inquiry has given up. */
   returned: number;
   reason: string;
   /** Set if only staff can tell the amount. Until they do, `amount` is the whole dispute, and the order is not corrected. */
@@ -39,7 +39,8 @@ function ofDispute(books: Books, dispute: Stripe.Dispute): Withdrawal {
   const isConverted = transactions.some((it) => it.amount < 0 && it.currency !== currency);
   const { cost, estimate } = isConverted ? convertedCostOf(books, dispute) : { cost: withheldBy(dispute) };
   const amount = books.toStripe(books.toKassa(Math.max(cost, 0)));
-  const returned = transactions.some((it) => it.amount > 0) ? Math.max(dispute.amount - amount, 0) : 0;
+  const hasLetGo = dispute.status === "warning_closed" || transactions.some((it) => it.amount > 0);
+  const returned = hasLetGo ? Math.max(dispute.amount - amount, 0) : 0;
   return { id, amount, returned, estimate, reason: `disputed: ${dispute.reason}` };
 }
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Three pods of a release are rolled forward, back and forward, and the level is raised. Meanwhile `kassa verify` runs again
 # and again, beside clients of `kassa bench` that never retry. Afterwards the release has to be refused.
-# If the release has a ledger, shop.sh adds purchases, holds and a backup. From level 3 on, it adds refunds with tax.
+# If the release has a ledger, shop.sh adds purchases, holds and a backup. From level 3 on, it adds refunds with tax,
+# and from level 4 on, corrections.
 #   roll.sh NEW_KASSA PORT OLD_KASSA      `build.sh COMMIT` makes the old one. Needs nginx, jq and Python.
 # CLIENTS=2 RATE=5 makes the load lighter, for debug builds.
 # shellcheck source=tests/faults/lib.sh
@@ -20,6 +21,7 @@ new_level=$(highest_level "$new")
 [ "$new_level" -gt "$old_level" ] || fail "$new supports no higher level than $old"
 with_ledger() { if [ "$old_level" -ge 2 ]; then "$@"; fi; }
 with_tax() { if [ "$old_level" -ge 3 ]; then "$@"; fi; }
+with_corrections() { if [ "$old_level" -ge 4 ]; then "$@"; fi; }
 
 # `kassa up` starts a pod that has ended from this path again, whichever build lies there by then.
 installed=$work/kassa
@@ -40,6 +42,7 @@ roll() {
     cmp -s "/proc/$(pid_of "$pod")/exe" "$1" || fail "pod $pod does not run $1"
     with_ledger end_holds
     with_tax refund_book
+    with_corrections track_empty_reference
     verified_once_more
   done
   echo "pods ${*:2} run $("$1" --version)"
@@ -73,7 +76,7 @@ clients_begin --overwrite --clients "$client_count" ${RATE:+--rate "$RATE"}
 : >"$work/verified"
 verify_until_told &
 verifier=$!
-trap 'kill $verifier $shoppers $follower 2>/dev/null || true; clean_up' EXIT
+trap 'kill $verifier $shoppers $corrector $follower 2>/dev/null || true; clean_up' EXIT
 with_ledger shop_begins
 with_tax refund_book
 

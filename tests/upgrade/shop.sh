@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# The part of roll.sh for a release that has a ledger: purchases and holds of /v1, and a backup that the release begins.
+# The part of roll.sh for a release that has a ledger: purchases, holds and corrections of /v1, and a backup that the release begins.
 # shellcheck disable=SC2154 # roll.sh and faults/lib.sh set the variables.
 shoppers_script=$(realpath "$(dirname "$0")/../backup/shoppers.py")
 backup=$work/backup
-shoppers='' follower='' holds=0
+shoppers='' corrector='' follower='' holds=0
 refund_taxes=()
 
 shop_begins() {
@@ -12,6 +12,10 @@ shop_begins() {
   python3 "$shoppers_script" buy-without-retries "$shop" "$work/acknowledged" "${flags[@]}" &
   shoppers=$!
   eventually test -s "$work/acknowledged"
+  if [ "$old_level" -ge 4 ]; then
+    correct_until_told &
+    corrector=$!
+  fi
   backup_began=$("$old" backup "$backup" --data "$data" | sed -n 's/.*any time from \([^ ]*\) to .*/\1/p')
   follow_with "$old"
 }
@@ -45,6 +49,32 @@ refund_book() {
   done
 }
 
+# Makes every kind of correction on one order after the other, and looks its item up. No request is repeated.
+correct_until_told() {
+  local count=0 order unit='"lines": [{"line": 0, "quantity": 1}]'
+  until [ -e "$work/enough" ]; do
+    order=corrected-$((count += 1))
+    v1 PUT "$order" '{"currency": "EUR", "payment": "external", "ship": true, "lines": [{"sku": "item-0", "quantity": 2, "unit_price": "10"}]}'
+    v1 PUT "$order/shipments/1" "{$unit}"
+    v1 PUT "$order/shipments/1/reference" '{"reference": "parcel-1"}'
+    v1 POST "$order/shipments/1/void" '{"reason": "never left"}'
+    v1 PUT "$order/refunds/1" '{"amount": "5", "settled": true, "reason": "chargeback"}'
+    v1 POST "$order/refunds/1/void" '{"reason": "dispute won"}' | jq -e '.refunded == "0" and .voided_shipments[0].reference == "parcel-1"'
+    curl -fsS "$shop/v1/items?id=item-0&id=item-1" | jq -e '.data | length == 2'
+  done >/dev/null
+  echo "$count orders were corrected, and no request failed"
+}
+
+# The cluster's level decides whether an empty reference takes a tracking number, whichever build leads. The shipment is the release's.
+track_empty_reference() {
+  local expected answer
+  v1 PUT empty '{"payment": "external", "ship": true, "lines": [{"sku": "item-0", "quantity": 1}]}' >/dev/null
+  v1 PUT empty/shipments/1 '{"reference": ""}' >/dev/null
+  expected=$(statuses 3 | jq -r 'if any(.level >= 5) then "parcel-1" else "id_reused" end')
+  answer=$(curl -sS -X PUT "$shop/v1/customers/patient/orders/empty/shipments/1/reference" --data '{"reference": "parcel-1"}')
+  [ "$(jq -r '.code // .shipments[0].reference' <<<"$answer")" = "$expected" ] || fail "expected $expected: $answer"
+}
+
 has_backup_since() { statuses 3 | jq -e --argjson since "$1" 'any(.backup_ms >= $since)'; }
 
 stop_following() {
@@ -71,6 +101,8 @@ shop_ends() {
   kill "$shoppers"
   wait "$shoppers" || fail 'a request of /v1 failed'
   shoppers=''
+  [ -z "$corrector" ] || wait "$corrector" || fail 'a correction failed'
+  corrector=''
   echo "$(wc -l <"$work/acknowledged") answers of /v1 and /orders, and no failure"
   stop_following
   audit_backup_with "$new"

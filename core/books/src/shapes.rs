@@ -21,6 +21,7 @@ use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use serde::{Serialize, Serializer};
 use std::fmt;
+use utoipa::openapi::{ObjectBuilder, RefOr, Schema, SchemaFormat, Type};
 
 /// Formats a time as RFC 3339 in UTC, with milliseconds.
 #[must_use]
@@ -38,6 +39,21 @@ pub fn ledger_time(stamp: Timestamp) -> LedgerTime {
 /// An amount that is serialized as a decimal string, without allocating that string.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Decimal(pub Money);
+
+/// The schema of an amount in the OpenAPI document. Its format is `money`, so that a generator of clients can tell amounts from
+/// other strings.
+#[must_use]
+pub fn money_schema() -> ObjectBuilder {
+    ObjectBuilder::new().schema_type(Type::String).format(Some(SchemaFormat::Custom("money".to_owned())))
+}
+
+impl utoipa::PartialSchema for Decimal {
+    fn schema() -> RefOr<Schema> {
+        money_schema().into()
+    }
+}
+
+impl utoipa::ToSchema for Decimal {}
 
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

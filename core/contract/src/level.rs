@@ -37,8 +37,12 @@ impl Level {
     pub const CORRECTIONS: Self = Self(4);
     /// The first level at which the cluster group records the pods' zones.
     pub const ZONES: Self = Self(4);
+    /// The first level at which a lookup of items or customers makes one call for each shard, and may be a quorum read.
+    pub const LOOKUPS: Self = Self(5);
+    /// The first level at which a shipment with an empty reference takes a tracking number.
+    pub const EMPTY_REFERENCES: Self = Self(5);
     /// The highest level that this build supports.
-    pub const HIGHEST: Self = Self(4);
+    pub const HIGHEST: Self = Self(5);
 
     /// Makes a random disk id that ends in this level, which is the highest that the pod's build supports.
     #[must_use]

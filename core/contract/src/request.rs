@@ -2,12 +2,12 @@
 
 pub use crate::ids::{BATCH_MAX, ID_BYTES_MAX, ItemId, OrderId, UserId, batch_index};
 
-use crate::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
+use crate::ledger::{Account, AccountId, LedgerAnswer, LedgerOp, LedgerTime};
 use crate::level::Level;
 use crate::money::Money;
 use crate::orders::{Actor, Order};
 use crate::v1::{Declined, V1Answer, V1Op};
-use kassa_protocols::ids::{DiskId, OpId, PodId, Replacement, Shard};
+use kassa_protocols::ids::{DiskId, Module, OpId, PodId, Replacement, Shard};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use strum::{EnumDiscriminants, EnumIter};
@@ -103,6 +103,9 @@ pub enum Op {
     BackedUp(LedgerTime),
     /// An adjustment whose ledger entry names its actor. [`Self::with_actor`] makes this from the operation of the same name.
     Attributed(Box<(PlainAdjustment, Actor)>),
+    /// Reads items of [`Module::Stock`] or customers of [`Module::Payment`] by their ids. The pod that takes the request splits
+    /// the ids by shard, so the ids in a call between pods are all of one shard.
+    Lookup(Module, Arc<[AccountId]>),
 }
 
 /// The operations outside `/v1` that adjust stock or a wallet.
@@ -207,6 +210,8 @@ pub enum Answer {
     Ledger(Box<LedgerAnswer>),
     V1(Box<V1Answer>),
     BackupNoted,
+    /// The accounts that a lookup has found, in the order of its ids.
+    Accounts(Vec<Account>),
 }
 
 /// Why a request was refused and changed nothing. A refusal is a normal outcome, and not an error.
@@ -334,15 +339,17 @@ impl Op {
             Ledger(_, op) => op.level(),
             V1(op) => op.level(),
             Attributed(_) => Level::CORRECTIONS,
+            Lookup(..) => Level::LOOKUPS,
         }
     }
 
     /// The operation in a form that all pods understand at this cluster level, if there is one.
     ///
-    /// An actor is dropped where the level has none, since the client did not ask for it.
+    /// An actor is dropped where the level has none, since the client did not ask for it. A lookup needs only a ledger, since
+    /// the pod that splits the lookup gives each part a form of the cluster's level.
     #[must_use]
     pub fn at_level(self, level: Level) -> Option<Self> {
-        if self.level() <= level {
+        if self.level() <= level || matches!(self, Self::Lookup(..)) && level >= Level::LEDGER {
             return Some(self);
         }
         let anonymous = if let Self::V1(op) = self {
@@ -375,7 +382,7 @@ impl Op {
     pub fn is_read(&self) -> bool {
         use Op::*;
         match self {
-            FindOrder(_) | FindItem(_) | FindUser(_) | PaymentStatus { .. } => true,
+            FindOrder(_) | FindItem(_) | FindUser(_) | PaymentStatus { .. } | Lookup(..) => true,
             CreateOrder(_) | RemoveOrder(_) | AddItem { .. } | RemoveItem { .. } | Checkout(_) => false,
             CreateItem(_) | AddStock { .. } | SubtractStock { .. } => false,
             CreateUser | AddFunds { .. } | Pay { .. } | PayOrder { .. } | CancelPayment { .. } => false,

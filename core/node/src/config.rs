@@ -196,7 +196,7 @@ impl Default for Limits {
             // milliseconds.
             expiry_backlog_bytes: 128 << 10,
             backfill_step_orders: 64,
-            untold_max: 32,
+            untold_max: 128,
             order_edits_max: order::EDITS_MAX,
             // With 24 shards, this holds about 100,000 checkouts. So a restarted pod catches up without a snapshot.
             history_bytes_max: 2 * paxos::HISTORY_BYTES_MAX,

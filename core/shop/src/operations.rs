@@ -8,7 +8,8 @@ use super::machine::{Machine, Sharded};
 use super::order::mint_id;
 use super::payment::{self, CartRef, Payments};
 use super::stock::{self, Stock};
-use kassa_contract::ledger::{LedgerOp, LedgerTime};
+use kassa_contract::items::sku_of;
+use kassa_contract::ledger::{AccountId, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Locator, Purchase};
 use kassa_contract::request::{ItemId, Op, OrderId, PlainAdjustment, UserId};
@@ -35,7 +36,7 @@ pub enum Access<M: Machine> {
     Write(M::Command),
     /// The leader answers, once a majority of the replicas has confirmed that it still leads (a read-index round).
     Query(M::Query),
-    /// A query of one record. A quorum of replicas may answer it in place of the leader.
+    /// A query of single items or users. A quorum of replicas may answer it in place of the leader.
     Lookup(M::Query),
 }
 
@@ -126,6 +127,7 @@ impl Typed {
                 Self::Stock(no, of_ledger(op, stock::Query::Ledger))
             }
             Op::Ledger(Shard { no, .. }, op) => Self::Payment(no, of_ledger(op, payment::Query::Ledger)),
+            Op::Lookup(module, ids) => Self::of_lookup(module, ids, shards),
             Op::V1(op) => Self::of_v1(V1Op::clone(&op), key, shards),
             Op::Attributed(attributed) => match *attributed {
                 (PlainAdjustment::AddStock(item, units), actor) => {
@@ -141,6 +143,16 @@ impl Typed {
                     of_user(user.clone(), Write(Users::PayBy { key, user, amount, actor }))
                 }
             },
+        }
+    }
+
+    /// The first id selects the shard, since the router has split the ids by shard.
+    fn of_lookup(module: Module, ids: Arc<[AccountId]>, shards: u16) -> Self {
+        let no = shard_of(ids.first().map_or("", |id| sku_of(id)).as_bytes(), shards);
+        if module == Module::Stock {
+            Self::Stock(no, Access::Lookup(stock::Query::Lookup(ids)))
+        } else {
+            Self::Payment(no, Access::Lookup(payment::Query::Lookup(ids)))
         }
     }
 

@@ -17,7 +17,7 @@ images:
   # Where your registry has the image.
   - name: kassa
     newName: registry.example.com/kassa
-    newTag: 0.4.0
+    newTag: 0.5.0
 patches:
   - path: kassa.yaml
   - path: nginx.yaml

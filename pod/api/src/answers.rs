@@ -114,7 +114,7 @@ pub fn response(answer: Answer) -> Response {
         }
         Answer::PaymentStatus(paid) => Json(PaymentStatus { paid }).into_response(),
         Answer::Loaded(n) => Json(Loaded { msg: format!("Batch init successful: {n} made") }).into_response(),
-        Answer::Ledger(_) | Answer::BackupNoted => {
+        Answer::Ledger(_) | Answer::Accounts(_) | Answer::BackupNoted => {
             unreachable!("the routes of the ledger read their own answers")
         }
         Answer::V1(_) => unreachable!("`v1` shows its own answers"),

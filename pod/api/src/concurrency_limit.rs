@@ -67,10 +67,15 @@ impl ConcurrencyLimit {
         (self.room_max - self.room.available_permits(), self.waiting.load(Ordering::Relaxed))
     }
 
+    /// The number of operations that have a slot. An operation that is blocked has passed its slot on.
+    pub(crate) fn served(&self) -> usize {
+        self.slots_max - self.slots.available_permits()
+    }
+
     /// Runs `work` once a slot is free. Returns `None`, without starting the work, if the queue is full or the wait times out.
     pub async fn serve<F: Future>(&self, work: impl FnOnce() -> F) -> Option<F::Output> {
         let (_room, slot) = self.enter(1).await?;
-        Some(hold(work(), move || drop(slot)).await)
+        Some(hold(SLOT_HELD_MAX, work(), move || drop(slot)).await)
     }
 
     /// Runs all `works` concurrently. Returns `None`, without starting any, if the queue is full or the wait times out. Each
@@ -94,7 +99,7 @@ impl ConcurrencyLimit {
                 output
             }
         }));
-        Some(hold(all, || drop(slots.lock().take())).await)
+        Some(hold(SLOT_HELD_MAX, all, || drop(slots.lock().take())).await)
     }
 
     /// Admits `count` operations. Takes their permits from `room`, which limits queued and running operations together, and then
@@ -111,10 +116,10 @@ impl ConcurrencyLimit {
     }
 }
 
-/// Awaits `work`, and calls `free_slots` if the work is still running after [`SLOT_HELD_MAX`].
-async fn hold<F: Future>(work: F, free_slots: impl FnOnce()) -> F::Output {
+/// Awaits `work`, and calls `free_slots` if the work is still running after `held_max`.
+pub(crate) async fn hold<F: Future>(held_max: Duration, work: F, free_slots: impl FnOnce()) -> F::Output {
     let mut work = pin!(work);
-    if let Ok(output) = timeout(SLOT_HELD_MAX, &mut work).await {
+    if let Ok(output) = timeout(held_max, &mut work).await {
         return output;
     }
     free_slots();

@@ -13,9 +13,9 @@ use super::problem::Code::{
     PaymentMismatch, PaymentNotFound, UserNotFound,
 };
 use super::problem::Problem;
+use super::request_metrics;
 use super::shop::Shop;
 use super::v1::{self, lists};
-use super::{outcome, request_metrics};
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, Request, State};
 use axum::response::IntoResponse;
@@ -131,8 +131,8 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         OpKind::Ledger => lists::ROUTES.into_iter().for_each(|(path, read, name)| shop.get_ledger(path, read, name)),
         OpKind::V1 => v1::Routes { router: &mut shop.routes, document: &mut shop.document }.add_all(),
 
-        // The routes above make this operation, if the request has a token.
-        OpKind::Attributed => {}
+        // The routes above make these operations: for a request with a token, and for a read of items or customers by id.
+        OpKind::Attributed | OpKind::Lookup => {}
         // These operations have no route for shops. The operators' port serves them.
         OpKind::Replace | OpKind::Scale | OpKind::Forget | OpKind::BackedUp => {}
     }
@@ -184,14 +184,12 @@ impl Contract {
                                  key: Result<Key, Problem>,
                                  taken: lists::Taken| {
             let timer = shop.tally().begin(path);
-            let served = match shop.gate.check(&headers, Right::View).and(key) {
-                Ok(_) if read.is_search(&taken) => {
-                    shop.searches.serve(|| shop.crowd().0 > 0, read.answer(&shop.handle, taken)).await
+            let answer = match shop.gate.check(&headers, Right::View).and(key) {
+                Ok(_) => {
+                    shop.read(read.cost(&taken), || read.answer(&shop.handle, taken)).await.into_response()
                 }
-                Ok(_) => shop.readers.serve(|| read.answer(&shop.handle, taken)).await,
-                Err(problem) => Some(Err(problem)),
+                Err(problem) => problem.into_response(),
             };
-            let answer = served.unwrap_or_else(|| Err(outcome::overloaded())).into_response();
             timer.answered(answer.status());
             answer
         };

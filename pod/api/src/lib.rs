@@ -30,6 +30,7 @@ pub mod front;
 pub mod health;
 pub mod key;
 pub mod level;
+mod lookup_limit;
 pub mod malformed;
 pub mod outcome;
 pub mod port;

@@ -4,6 +4,7 @@ use super::access::Gate;
 use super::bulk::{self, Checkouts};
 use super::concurrency_limit::ConcurrencyLimit;
 use super::key::Key;
+use super::lookup_limit::LookupLimit;
 use super::problem::{Code, Problem};
 use super::request_metrics::{CHECKOUT, OTHER, Rejected, RequestMetrics};
 use super::search_limit::SearchLimit;
@@ -23,6 +24,16 @@ const READERS_SERVED_MAX: usize = 4;
 /// The most reads of the ledger in progress, including queued ones.
 const READERS_MAX: usize = 256;
 
+/// What a read costs a pod. Each kind has a concurrency limit of its own.
+pub(crate) enum Cost {
+    /// Reads this many items or customers by their ids.
+    Lookup { ids: usize },
+    /// Reads a page of a list, a statement or the feed.
+    Page,
+    /// Makes work for every shard of a module, even if it finds little.
+    Search,
+}
+
 /// The state that all requests on the shops' port share.
 #[derive(Debug)]
 pub struct Shop {
@@ -33,7 +44,9 @@ pub struct Shop {
     /// A separate, small concurrency limit for reads of the ledger, so that sales never queue behind such reads.
     pub(super) readers: ConcurrencyLimit,
     /// A separate limit for searches and reports, so that neither sales nor reads of the ledger queue behind them.
-    pub(super) searches: SearchLimit,
+    searches: SearchLimit,
+    /// A separate limit for lookups of items and customers, which a shop makes far more often than any other request.
+    lookups: LookupLimit,
     /// The memory budget for request bodies, with one permit per byte.
     pub(super) bodies: Arc<Semaphore>,
     metrics: RequestMetrics,
@@ -51,6 +64,7 @@ impl Shop {
             limit,
             readers: ConcurrencyLimit::new(READERS_MAX, READERS_SERVED_MAX, limits.queue_wait),
             searches: SearchLimit::new(limits.queue_wait),
+            lookups: LookupLimit::new(limits.queue_wait),
             bodies: Arc::new(Semaphore::new(limits.bodies_bytes_max)),
             metrics: RequestMetrics::default(),
         }
@@ -106,6 +120,19 @@ impl Shop {
             if is_read && problem.code == Code::OutcomeUnknown { outcome::unavailable() } else { problem }
         };
         bulk::settle(served.ok_or_else(outcome::overloaded)?).map_err(of_read)
+    }
+
+    /// Runs a read of `/v1` within the limit for its cost.
+    pub(super) async fn read<F>(&self, cost: Cost, read: impl FnOnce() -> F) -> Result<Response, Problem>
+    where
+        F: Future<Output = Result<Response, Problem>>,
+    {
+        let served = match cost {
+            Cost::Lookup { ids } => self.lookups.serve(ids, self.limit.served(), read).await,
+            Cost::Page => self.readers.serve(read).await,
+            Cost::Search => self.searches.serve(|| self.crowd().0 > 0, read()).await,
+        };
+        served.unwrap_or_else(|| Err(outcome::overloaded()))
     }
 
     /// Checks all `orders` out at once. Monitoring counts each as a request for one checkout.

@@ -24,6 +24,8 @@ use std::error::Error;
 
 /// Environment variables that kassa reads but that are not configuration keys.
 const NOT_KEYS: [&str; 5] = ["KASSA_CONFIG", "KASSA_TOKEN", "KASSA_LOG", "KASSA_FAILPOINT", "KASSA_URLS"];
+/// Beginnings of the names of variables that the clients' fixtures, the example shops and kassa-stripe read.
+const OF_CLIENTS: [&str; 3] = ["KASSA_BIN", "KASSA_URL", "KASSA_STRIPE_"];
 /// Parts of the names of variables that Kubernetes sets for each service, such as `KASSA_SERVICE_HOST`. Such variables cause no
 /// warning about an unknown key.
 const OF_SERVICES: [&str; 3] = ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT_"];
@@ -60,6 +62,7 @@ impl Environment {
         let keys: BTreeMap<String, &str> = keys.map(|key| (variable(key), key)).collect_tree();
         let is_of_service =
             |name: &str| name.ends_with("_PORT") || OF_SERVICES.iter().any(|part| name.contains(part));
+        let is_of_client = |name: &str| OF_CLIENTS.iter().any(|beginning| name.starts_with(beginning));
         let mut environment = Self::default();
         for (name, text) in variables {
             if name == ZONE_LABEL && !text.is_empty() {
@@ -68,7 +71,7 @@ impl Environment {
             let Some(rest) = name.strip_prefix("KASSA_") else { continue };
             if let Some(key) = keys.get(&name) {
                 environment.settings.push(Setting::new(name, key, text));
-            } else if !is_of_service(&name) && !NOT_KEYS.contains(&&*name) {
+            } else if !is_of_service(&name) && !is_of_client(&name) && !NOT_KEYS.contains(&&*name) {
                 let key = nearest_key(rest);
                 environment.warnings.push(format!(
                     "{} is ignored: no key has this name; the nearest is `{key}` ({})",

@@ -61,7 +61,7 @@ mod reads;
 use crate::breaks;
 pub use log::HISTORY_BYTES_MAX;
 pub use message::{Body, Durable, Effects, Entry, Event, Message, PreVoted, Prefix, Record};
-pub use quorum_reads::{ReadState, Verdict, judge};
+pub use quorum_reads::{ReadState, Verdict, judge, judge_among};
 
 use crate::ids::{Ballot, Member, PodId, Shard};
 use crate::members::Members;

@@ -3,7 +3,7 @@
 //!
 //! Each replica answers from its applied state, and reports the last index in its log that may change the answer. Every
 //! entry chosen before the read began is in the newest log of any majority: the longest log of the highest ballot. So
-//! an answer is valid if its replica has applied up to the index reported for that newest log. Readers never write.
+//! an answer is valid if it holds up to the index reported for that newest log. Readers never write.
 
 use super::{Entry, Replica};
 use crate::breaks;
@@ -25,12 +25,30 @@ pub struct ReadState {
     pub needs: u64,
 }
 
+impl ReadState {
+    /// Whether no unapplied entry of this replica's log may change the result of the read.
+    #[must_use]
+    pub const fn is_settled(&self) -> bool {
+        self.needs == self.applied
+    }
+
+    /// The index in the `newest` log up to which this replica's value is known to hold. Two logs of one ballot have the same
+    /// entries, so a settled value holds to the end of its own log. A log of an older ballot may end in entries that were
+    /// never chosen.
+    fn holds_until(&self, newest: &Self) -> u64 {
+        if self.is_settled() && breaks::is("old-tail-vouches") {
+            return self.log.1;
+        }
+        if self.is_settled() && self.log.0 == newest.log.0 { self.log.1 } else { self.applied }
+    }
+}
+
 /// What a reader does with the answers it has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// Return the answer at this index. It reflects all entries chosen before the read began.
     Return(usize),
-    /// No majority has answered yet, or no answering replica has applied the last relevant entry.
+    /// No majority has answered yet, or no value is known to reflect the last relevant entry.
     Wait,
 }
 
@@ -62,15 +80,22 @@ impl Replica {
 /// asked. So a replacement disk does not count until it has become a member.
 #[must_use]
 pub fn judge(answers: &[(Member, ReadState)]) -> Verdict {
-    if breaks::is("read-from-one") && !answers.is_empty() {
-        return Verdict::Return(0);
+    judge_among(answers, |_| true)
+}
+
+/// Like [`judge`], if only some answers have a value, and the others only a position. `has_value` gets an answer's index.
+#[must_use]
+pub fn judge_among(answers: &[(Member, ReadState)], has_value: impl Fn(usize) -> bool) -> Verdict {
+    let mut values =
+        answers.iter().map(|(_, state)| state).enumerate().filter(|(index, _)| has_value(*index));
+    if breaks::is("read-from-one") {
+        return values.next().map_or(Verdict::Wait, |(index, _)| Verdict::Return(index));
     }
     let Some((_, newest)) = answers.iter().max_by_key(|(_, state)| state.log) else { return Verdict::Wait };
     let counts = |member| newest.members.contains(member) || breaks::is("anybody-answers");
     if answers.iter().filter(|(member, _)| counts(*member)).count() < newest.members.majority() {
         return Verdict::Wait;
     }
-    let ahead = answers.iter().enumerate().max_by_key(|(_, (_, state))| state.applied);
-    let ahead = ahead.filter(|(_, (_, state))| state.applied >= newest.needs);
-    ahead.map_or(Verdict::Wait, |(answer, _)| Verdict::Return(answer))
+    let current = values.filter(|(_, state)| state.holds_until(newest) >= newest.needs);
+    current.max_by_key(|(_, state)| state.applied).map_or(Verdict::Wait, |(index, _)| Verdict::Return(index))
 }

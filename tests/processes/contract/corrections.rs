@@ -148,6 +148,18 @@ fn a_shipment_of_the_wrong_order_is_voided_and_its_late_copy_is_refused() {
 }
 
 #[test]
+fn an_empty_reference_counts_as_none() {
+    let sale = Sale::by_card();
+    let ship = || sale.put("shipments/a", json!({"reference": ""}));
+    let track = |number| sale.put("shipments/a/reference", json!({"reference": number}));
+    has(ship(), json!({"shipments": [{"reference": ""}]}));
+    for answer in [track("1Z9"), track("1Z9"), ship()] {
+        has(answer, json!({"version": 3, "shipments": [{"reference": "1Z9"}]}));
+    }
+    has(track("1Z8"), conflict("id_reused"));
+}
+
+#[test]
 fn a_tracking_number_is_added_once() {
     let sale = Sale::by_card().by_ref();
     let ship = || sale.put("shipments/a", Value::Null);

@@ -48,8 +48,14 @@ fn items_are_read_without_a_coordinator() {
             let found = good(port, "GET", &format!("/stock/find/{item}"));
             assert_eq!((field(&found, "stock").as_str(), field(&found, "price").as_str()), (units, price));
         }
-        eventually("the replicas settled all three: the leader is stopped", || {
-            reads_settled(operator) - before == 3
+        assert_eq!(field(&good(port, "GET", &format!("/v1/items/{made}")), "available"), "30");
+        let list: Value = serde_json::from_str(&good(port, "GET", "/v1/items?id=4&id=unknown&id=3")).unwrap();
+        assert!(
+            list["data"].as_array().unwrap().iter().map(|item| &item["available"]).eq([100, 60].iter()),
+            "{list}"
+        );
+        eventually("the replicas settled all five: the leader is stopped", || {
+            reads_settled(operator) - before == 5
         });
     }
 }

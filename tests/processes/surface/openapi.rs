@@ -31,3 +31,20 @@ fn no_schema_is_a_boolean_and_a_line_is_still_a_pair() {
     assert_eq!([&line["minItems"], &line["maxItems"]], [&json!(2); 2]);
     assert_eq!([&line["prefixItems"][0]["type"], &line["prefixItems"][1]["type"]], ["string", "integer"]);
 }
+
+#[test]
+fn amounts_have_the_format_money_in_requests_and_answers() {
+    let document = document();
+    let format = |pointer| document["components"]["schemas"].pointer(&format!("{pointer}/format")).cloned();
+    for amount in [
+        "/PlacedOrder/properties/total",
+        "/Entry/properties/currency_delta",
+        "/ItemAccount/properties/prices/additionalProperties",
+        "/NewPrice/properties/price",
+        "/NewPrice/properties/prices/additionalProperties",
+        "/SalesRow/properties/sales",
+    ] {
+        assert_eq!(format(amount), Some("money".into()), "{amount}");
+    }
+    assert_eq!(format("/ItemAccount/properties/prices/propertyNames"), None);
+}

@@ -53,6 +53,7 @@ fn a_pod_sells_with_the_first_template_and_a_variable_that_is_no_key() {
     let plan = Plan::new(dir.path(), 1, &SMALL);
     let mut command = plan.command(0);
     command.arg("--config").arg(file).env("KASSA_STOCK_WRITE_QUORUMS", "2").env("KASSA_SHARDS", "2");
+    command.env("KASSA_URL", "of a client").env("KASSA_STRIPE_ORDERS", "all");
     let pod = Process::start(command, plan.http(0));
     sell(pod.http);
     pod.wait_line(
@@ -61,6 +62,11 @@ fn a_pod_sells_with_the_first_template_and_a_variable_that_is_no_key() {
     pod.wait_line("KASSA_SHARDS is ignored: no key has this name; the nearest is `cluster.shards`");
     pod.wait_line("start");
     assert_eq!(pod.lines_with("this key is retired"), 20);
+    assert_eq!(
+        pod.lines_with("is ignored: no key has this name"),
+        2,
+        "the clients' variables get no warning"
+    );
 }
 
 #[test]

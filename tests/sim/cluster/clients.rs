@@ -123,8 +123,8 @@ impl World {
 
     /// Whether clients slow down, to keep many of their requests for the writes that an upgrade will allow.
     fn awaits_upgrade(&self) -> bool {
-        // At level 3, more requests go first, so that there are shipments and refunds to correct.
-        let share = if self.scenario.founding_level == Level::COMMERCE { 2 } else { 4 };
+        // From level 3 on, more requests go first, so that there are shipments and refunds to correct.
+        let share = if self.scenario.founding_level >= Level::COMMERCE { 2 } else { 4 };
         self.scenario.uses_commerce
             && self.now_us < self.scenario.faults_end_us
             && self.clients.workload.shop.history.len() > self.scenario.operations / share

@@ -32,7 +32,7 @@ pub struct Formats {
     tables: fn(Module) -> &'static [u8],
 }
 
-static RELEASED: LazyLock<[Formats; 3]> = LazyLock::new(|| {
+static RELEASED: LazyLock<[Formats; 4]> = LazyLock::new(|| {
     [
         Formats {
             level: 1,
@@ -60,6 +60,16 @@ static RELEASED: LazyLock<[Formats; 3]> = LazyLock::new(|| {
             tables: |module| match module {
                 Module::Cluster => b"!bdghklnst",
                 Module::Payment => b"!abdefhjklmnopqstuvwxy",
+                Module::Stock => b"!abcdhiklrw",
+                Module::Order => b"!o",
+            },
+        },
+        Formats {
+            level: 4,
+            variants: Variants::of_schema(include_str!("../../released/72d63d33/formats/schema.txt")),
+            tables: |module| match module {
+                Module::Cluster => b"!bdghklnstz",
+                Module::Payment => b"!abdefhjklmnopqstuvwxyz",
                 Module::Stock => b"!abcdhiklrw",
                 Module::Order => b"!o",
             },
@@ -150,8 +160,8 @@ impl Formats {
                 .suffice_for(&ledger::Entry::decode(stored).expect("an entry that was written decodes"))
         };
         let has_variants = match (module, table) {
-            // Each released level has added one version of an account's record.
-            (Payment, b'u') | (Stock, b'i') => *version <= self.level,
+            // Each of the first three levels has added one version of an account's record.
+            (Payment, b'u') | (Stock, b'i') => *version <= self.level.min(3),
             (Payment | Stock, PAGES) => elements(body).all(has_entry),
             (Payment | Stock, HEAD) => {
                 elements::<(Head, _)>(body).all(|(_, open)| elements(open).all(has_entry))

@@ -54,6 +54,7 @@ mod late;
 mod leaving;
 mod ledger;
 mod long;
+mod lookups;
 mod lost;
 mod net;
 mod outage;

@@ -296,6 +296,7 @@ impl Scenario {
             .maybe_with_commerce(rng)
             .maybe_overlapping(rng)
             .maybe_formed_at(Level::COMMERCE, rng)
+            .maybe_formed_at(Level::CORRECTIONS, rng)
     }
 
     /// In half of the seeds, rounds overlap syncs. Those seeds get slower disks, because a real pod overlaps only on a slow disk.

@@ -39,6 +39,7 @@ pub fn request(op: &Op) -> (&'static str, String) {
         Op::CancelPayment { user, order } => ("POST", format!("/payment/cancel/{user}/{order}")),
         Op::PaymentStatus { user, order } => ("GET", format!("/payment/status/{user}/{order}")),
         Op::LoadUsers { n, credit } => ("POST", format!("/payment/batch_init/{n}/{credit}")),
+        Op::Lookup(module, ids) => ("GET", v1::lookup_path(*module, ids)),
         Op::V1(op) => {
             let (method, path, _) = v1::request(op);
             (method, path)
@@ -61,6 +62,10 @@ pub fn outcome(op: &Op, status: u16, body: &str) -> Result<Outcome, String> {
     let strange = || format!("{} {} was answered {status}: {}", request(op).0, request(op).1, body.trim());
     if matches!(op, Op::V1(_)) && matches!(status, 200 | 400..=409) {
         return v1::outcome(status, body).ok_or_else(strange);
+    } else if matches!(op, Op::Lookup(..)) && matches!(status, 200 | 404) {
+        return v1::accounts(status, body)
+            .map(|shown| Outcome::Done(Answer::Accounts(shown)))
+            .ok_or_else(strange);
     } else if status == 200 {
         return answer(op, body).map(Outcome::Done).ok_or_else(strange);
     }

@@ -58,11 +58,12 @@ pub fn check_decision(order: &Order, decision: &Decision) -> Result<(), String> 
         ShipmentVoided(shipment) => {
             return check_original(order, &Shipment { voided: None, ..shipment.clone() });
         }
-        ShipmentTracked(shipment) if shipment.reference.is_some() => {
-            "a shipment gets a second tracking number"
-        }
         ShipmentTracked(shipment) => {
-            return check_original(order, &Shipment { tracking: None, ..shipment.clone() });
+            let original = Shipment { tracking: None, ..shipment.clone() };
+            if !original.is_tracked() {
+                return check_original(order, &original);
+            }
+            "a shipment gets a second tracking number"
         }
         Refunded(_) | Shipped(_) | Extended(_) | Captured { .. } | Released | Expired | Replaced { .. } => {
             return Ok(());

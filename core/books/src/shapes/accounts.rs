@@ -1,5 +1,6 @@
 //! Items, their locations, and customers.
 
+use super::Decimal;
 use kassa_contract::currency::Amounts;
 use kassa_contract::items::{self, LocationUnits, split_account};
 use kassa_contract::ledger::{Account, AccountId, Balance};
@@ -18,6 +19,7 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 pub struct Item {
     pub sku: String,
     /// The price in the unnamed currency.
+    #[schema(format = "money")]
     pub price: String,
     /// Units that can be sold now.
     pub available: u64,
@@ -33,7 +35,7 @@ pub struct Item {
     #[schema(required = false)]
     pub committed: u64,
     /// The prices in named currencies, by their codes.
-    #[schema(required = false)]
+    #[schema(required = false, value_type = BTreeMap<String, Decimal>, inline)]
     pub prices: BTreeMap<String, String>,
     /// Whether the item was ever given a `price`. If not, `price` shows 0, and is never charged.
     #[schema(required = false)]
@@ -64,11 +66,12 @@ pub struct Location {
 pub struct Customer {
     pub id: String,
     /// The wallet's money in the unnamed currency.
+    #[schema(format = "money")]
     pub balance: String,
     /// How many ledger entries the customer has.
     pub version: u64,
     /// The wallet's money in named currencies, by their codes.
-    #[schema(required = false)]
+    #[schema(required = false, value_type = BTreeMap<String, Decimal>, inline)]
     pub balances: BTreeMap<String, String>,
 }
 
@@ -116,6 +119,7 @@ impl From<Account> for ItemOrCustomer {
 /// An item's settings after a change. The fields mean the same as in the item.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Listing {
+    #[schema(value_type = BTreeMap<String, Decimal>, inline)]
     pub prices: BTreeMap<String, String>,
     pub has_price: bool,
     pub for_sale: bool,

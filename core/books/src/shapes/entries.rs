@@ -28,19 +28,19 @@ pub struct Entry {
     #[schema(required)]
     pub version: Option<u64>,
     /// The change of the units on hand, or of the wallet.
-    #[schema(required)]
+    #[schema(required, format = "money")]
     pub delta: Option<String>,
     /// The item's units on hand, or the money in the customer's wallet, after the change.
-    #[schema(required)]
+    #[schema(required, format = "money")]
     pub balance: Option<String>,
     /// The units of the item or location that wait for a payment, after the change.
     #[schema(required)]
     pub held: Option<u64>,
     /// The price in the unnamed currency. Only an item's entry has a price.
-    #[schema(required)]
+    #[schema(required, format = "money")]
     pub price: Option<String>,
     /// The total of the order or cart, or the sum refunded or voided. Only a customer's entry has an amount.
-    #[schema(required)]
+    #[schema(required, format = "money")]
     pub amount: Option<String>,
     #[schema(required)]
     pub order: Option<OrderVersion>,
@@ -64,14 +64,19 @@ pub struct Entry {
     /// currency, so `delta` and `amount` are then 0.
     pub currency: Option<String>,
     /// The change of the wallet in `currency`.
+    #[schema(format = "money")]
     pub currency_delta: Option<String>,
     /// The wallet's money in `currency` after the change.
+    #[schema(format = "money")]
     pub currency_balance: Option<String>,
     /// The order's total, or the sum refunded, in `currency`.
+    #[schema(format = "money")]
     pub currency_amount: Option<String>,
     /// The wallet's part of the order's total or of the refund, in the order's currency.
+    #[schema(format = "money")]
     pub wallet_amount: Option<String>,
     /// The provider's part of the order's total or of the refund, in the order's currency.
+    #[schema(format = "money")]
     pub external_amount: Option<String>,
     /// The id of a shipment.
     pub shipment: Option<String>,
@@ -85,6 +90,7 @@ pub struct Entry {
     /// The name of the token that made a refund, a shipment, a correction, an adjustment or a change of an item.
     pub actor: Option<String>,
     /// The part of a refund that the provider had already given back, in the order's currency. It is not in `external_amount`.
+    #[schema(format = "money")]
     pub settled_amount: Option<String>,
     /// For a settled refund and its void: the provider's id of the refund or of the dispute.
     pub refund_reference: Option<String>,

@@ -28,10 +28,13 @@ pub struct Order {
     #[schema(required)]
     pub reference: Option<String>,
     pub lines: Vec<OrderLine>,
+    #[schema(format = "money")]
     pub discount: String,
     /// The sum of the lines, less all discounts, plus the tax unless `tax_included`.
+    #[schema(format = "money")]
     pub total: String,
     /// The sum of the refunds that are not voided.
+    #[schema(format = "money")]
     pub refunded: String,
     pub refunds: Vec<Refund>,
     #[schema(format = DateTime)]
@@ -45,15 +48,15 @@ pub struct Order {
     /// The currency of all amounts of the order, or `null` for the unnamed currency.
     pub currency: Option<String>,
     /// The sum of the lines' taxes.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub tax: Decimal,
     #[schema(required = false)]
     pub tax_included: bool,
     /// The part of the total that the wallet pays.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub wallet_amount: Decimal,
     /// The part of the total that the provider takes.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub external_amount: Decimal,
     /// Whether paid units stay on hand until they are shipped.
     #[schema(required = false)]
@@ -77,18 +80,19 @@ pub struct Order {
 pub struct OrderLine {
     pub sku: String,
     pub quantity: u64,
+    #[schema(format = "money")]
     pub unit_price: String,
     pub stock: bool,
     /// How many units of this line are refunded, including cancelled units.
     pub refunded: u64,
     /// The line's own discount, without its share of the order's.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub discount: Decimal,
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub tax: Decimal,
     /// What the line costs, after its share of the order's discount. An order without a currency does not divide its
     /// discount among its lines, so their totals can add up to more than the order's total.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub total: Decimal,
     /// Where the units were taken, or `null` for the unnamed location.
     pub location: Option<String>,
@@ -104,25 +108,26 @@ pub struct OrderLine {
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Refund {
     pub id: String,
+    #[schema(format = "money")]
     pub amount: String,
     pub reason: String,
     #[schema(format = DateTime)]
     pub time: String,
     pub lines: Vec<RefundedLine>,
     /// The tax that `amount` contains.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub tax: Decimal,
     /// The part of `amount` that went to the wallet.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub wallet_amount: Decimal,
     /// The part of `amount` that the shop has to pay back through the provider.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub external_amount: Decimal,
     /// Whether the refund has cancelled units before they were shipped.
     #[schema(required = false)]
     pub unshipped: bool,
     /// The part of `amount` that the provider had already given back, as for a chargeback. Do not pay it again.
-    #[schema(value_type = String, required = false)]
+    #[schema(value_type = String, required = false, format = "money")]
     pub settled_amount: Decimal,
     /// The provider's id of a settled refund or of its dispute.
     pub reference: Option<String>,
@@ -136,8 +141,10 @@ pub struct RefundVoid {
     pub time: String,
     pub reason: String,
     /// The refund's former amount, which can be refunded again.
+    #[schema(format = "money")]
     pub amount: String,
     /// The tax that `amount` contains.
+    #[schema(format = "money")]
     pub tax: String,
 }
 

@@ -48,7 +48,13 @@ impl Shipment {
     /// The tracking number, whether it came with the shipment or later.
     #[must_use]
     pub fn current_reference(&self) -> Option<&String> {
-        self.reference.as_ref().or(self.tracking.as_ref().map(|tracking| &tracking.reference))
+        self.tracking.as_ref().map(|tracking| &tracking.reference).or(self.reference.as_ref())
+    }
+
+    /// Whether the shipment has a tracking number. A form with an empty field sends a reference that is none.
+    #[must_use]
+    pub fn is_tracked(&self) -> bool {
+        self.current_reference().is_some_and(|reference| !reference.trim().is_empty())
     }
 }
 

@@ -15,7 +15,8 @@ use crate::io::{DiskRead, Effects};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::request::{Op, Outcome, Request};
 use kassa_protocols::breaks;
-use kassa_protocols::ids::{Incarnation, OpId, PodId, Shard};
+use kassa_protocols::ids::{Incarnation, Member, OpId, PodId, Shard};
+use kassa_protocols::paxos::ReadState;
 use kassa_protocols::tables::State;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::batch::BatchRecord;
@@ -327,12 +328,18 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
     /// Answers a lookup from this replica's own records, for a pod that reads from a majority of the replicas instead of the
     /// leader. `None` if `access` is not such a lookup.
     pub fn show(&mut self, access: Access<M>) -> Option<Shown> {
+        let (by, state) = self.position(&access)?;
         let Access::Lookup(query) = access else { return None };
-        let state = self.group.read_state(&query);
         let Response::Outcome(outcome) = self.look(|machine, view| machine.query(view, &query)).into() else {
             return None;
         };
-        Some(Shown { by: self.group.replica.member(), state, outcome })
+        Some(Shown { by, state, outcome })
+    }
+
+    /// The part of [`Self::show`] that needs no record: which member this replica is, and where its log stands.
+    pub fn position(&mut self, access: &Access<M>) -> Option<(Member, ReadState)> {
+        let Access::Lookup(query) = access else { return None };
+        Some((self.group.replica.member(), self.group.read_state(query)))
     }
 
     /// Logs a batch of test data, unless this shard has it already, and then responds.

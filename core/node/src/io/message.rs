@@ -101,6 +101,11 @@ pub enum Message {
     StockRequests(Vec<(ShardNo, StockRequest)>),
     /// A pod's stock leaders → another pod's coordinators: the answers of one round, each with its stock shard.
     StockAnswers(Vec<(ShardNo, StockAnswer)>),
+    /// Like `Read`, from a pod that has the value from its own replica, and asks only whether that value is current. This variant
+    /// and all later ones are sent only from cluster level 5 on.
+    ReadPosition { id: CallId, op: Op },
+    /// The answer to `ReadPosition`.
+    Position { id: CallId, position: Box<(Member, paxos::ReadState)> },
 }
 
 impl Message {
@@ -126,7 +131,7 @@ impl Message {
             Self::Response { .. } | Self::NotCoordinator { .. } | Self::Relay { .. } => return None,
             Self::Read { .. } | Self::ReadAnswer { .. } | Self::Leads(_) | Self::Refilling(_) => return None,
             Self::Ping { .. } | Self::Pong(_) | Self::Timelines(_) | Self::Synced { .. } => return None,
-            Self::Acks(_) => return None,
+            Self::Acks(_) | Self::ReadPosition { .. } | Self::Position { .. } => return None,
             Self::Operator(_) | Self::Failed(_) | Self::Clock { .. } | Self::Silent(_) => return None,
         };
         Some(Shard { module, no })

@@ -277,6 +277,10 @@ impl Node {
             ReadAnswer { id, shown } => {
                 self.route(now, |it, pod| it.handle_read_answer(pod, from, id, *shown))
             }
+            ReadPosition { id, op } => shards.handle_read_position(from, id, &op, out),
+            Position { id, position } => {
+                self.route(now, |it, pod| it.handle_position(pod, from, id, *position))
+            }
             Leads(shard) => router.routes_mut().hint(now, shard, from),
             Copy(chunk) => {
                 if self.receiving.handle_chunk(now, (from, chunk), shards, &mut self.wal, out) {

@@ -1,18 +1,21 @@
 //! The open requests of this pod's clients, from their arrival to their reply.
 //!
 //! A request becomes one or more *calls*, which are messages to shard leaders. The calls go one after the other, except that a
-//! batch of test data goes to all shards at once. A call is repeated at the current leader, with the same idempotency key, until
+//! batch of test data and a lookup go to all their shards at once. A call is repeated at the current leader, with the same idempotency key, until
 //! it is answered or the client's deadline passes. So a failover is a slow answer, and not an error.
 
+use super::lookups::Lookup;
 use super::pauses::Pauses;
 use crate::config::Timing;
-use crate::io::message::{Call, CallId, CallKind, Operation, Response, Shown, Stamp};
+use crate::io::message::{Call, CallId, CallKind, Operation, Response, Stamp};
 use crate::io::queue::pop_or_rewind;
 use crate::{ClientId, Reply};
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
-use kassa_contract::request::{Answer, OrderId, Outcome, Refusal, Request, UserId};
+use kassa_contract::request::{Answer, Op, OrderId, Outcome, Refusal, Request, UserId};
 use kassa_protocols::breaks;
-use kassa_protocols::ids::{Incarnation, Module, PodId, Shard};
+use kassa_protocols::ids::{Incarnation, Member, Module, PodId, Shard};
+use kassa_protocols::paxos::ReadState;
 use kassa_protocols::placement::shard_of;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::batch::{BatchRecord, Load};
@@ -21,7 +24,7 @@ use kassa_shop::operations::{Access, CartOp, Typed};
 use kassa_shop::order::parse_cart_id;
 use kassa_shop::payment::CartRef;
 use rustc_hash::FxHashMap;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 #[cfg(test)]
 mod tests;
@@ -46,6 +49,8 @@ enum Phase {
     Spread { batch: BatchRecord, left: usize },
     /// The cluster group has to record that all shards have the batch.
     Loaded { n: u64 },
+    /// The shards of the ids have to show their items or customers.
+    Lookup(Lookup),
 }
 
 /// A client's request that has no reply yet.
@@ -82,11 +87,22 @@ pub(super) struct OpenCall {
     pub(super) gathering: Option<QuorumRead>,
 }
 
-/// A quorum read in progress: its deadline, the number of replicas asked, and their answers.
+/// A quorum read in progress.
 pub(super) struct QuorumRead {
     pub(super) until: Time,
-    pub(super) asked: usize,
-    pub(super) answers: BTreeMap<PodId, Shown>,
+    /// The replicas that take part.
+    pub(super) replicas: Vec<PodId>,
+    /// Whether the other replicas are asked only once this pod's own has answered.
+    pub(super) awaits_own: bool,
+    /// At most one answer of each pod.
+    pub(super) answers: Vec<ReplicaAnswer>,
+}
+
+pub(super) struct ReplicaAnswer {
+    pub(super) from: PodId,
+    pub(super) position: (Member, ReadState),
+    /// `None` if the replica was asked only for its position.
+    pub(super) value: Option<Outcome>,
 }
 
 /// A call or a reply that is ready, and that the router must send.
@@ -112,6 +128,7 @@ pub struct Ingress {
 /// Finds the shard of a user or a cart.
 pub struct Locator<'a> {
     pub shards: u16,
+    pub level: Level,
     pub order_batch: &'a dyn Fn(u64) -> Option<BatchRecord>,
 }
 
@@ -186,6 +203,20 @@ impl Ingress {
     fn advance(&mut self, now: Time, client: ClientId, map: &Locator<'_>) {
         let Some(pending) = self.clients.get_mut(&client) else { return };
         let mut request = pending.request.clone();
+        if let Op::Lookup(module, ids) = &request.op {
+            let (lookup, calls) = Lookup::split(*module, ids, map.shards, map.level);
+            pending.phase = Phase::Lookup(lookup);
+            for (shard, op) in calls {
+                let is_lookup = matches!(op, Op::Lookup(..));
+                let operation = Operation {
+                    request: Request { op, ..request },
+                    incarnation: Incarnation(0),
+                    price: None,
+                };
+                self.ask(now, client, shard, CallKind::Op(operation)).is_lookup = is_lookup;
+            }
+            return self.finish_lookup(client);
+        }
         let mut shard = match &pending.typed {
             Typed::Order(order, op) => match map.order(order) {
                 None => {
@@ -198,7 +229,8 @@ impl Ingress {
                     if matches!(op, CartOp::OfPayer(user, _) if map.user(user.as_str()) != shard) {
                         pending.phase = Phase::Owner;
                         let kind = CallKind::Owner { order: order.clone(), incarnation };
-                        return self.ask(now, client, shard, kind);
+                        self.ask(now, client, shard, kind);
+                        return;
                     }
                     shard
                 }
@@ -215,19 +247,27 @@ impl Ingress {
         }
         let kind =
             CallKind::Op(Operation { request, incarnation: pending.incarnation, price: pending.price });
-        self.ask(now, client, shard, kind);
-        self.asked.entry(CallId(self.next)).and_modify(|asked| asked.is_lookup = is_lookup);
+        self.ask(now, client, shard, kind).is_lookup = is_lookup;
     }
 
-    fn ask(&mut self, now: Time, client: ClientId, shard: Shard, kind: CallKind) {
+    /// Replies to a lookup, if all its calls are answered.
+    fn finish_lookup(&mut self, client: ClientId) {
+        if let Some(Phase::Lookup(lookup)) = self.clients.get_mut(&client).map(|pending| &mut pending.phase)
+            && let Some(answer) = lookup.take_answer()
+        {
+            self.reply(client, Outcome::Done(answer));
+        }
+    }
+
+    fn ask(&mut self, now: Time, client: ClientId, shard: Shard, kind: CallKind) -> &mut OpenCall {
         self.next += 1;
         let id = CallId(self.next);
         let trace = self.clients.get(&client).map_or(0, |pending| pending.request.id.0);
         let call = Call { id, shard, stamp: Stamp::default(), remaining_ms: 0, trace, kind };
         let asked =
             OpenCall { client, call, sent: None, since: now, attempts: 0, is_lookup: false, gathering: None };
-        self.asked.insert(id, Box::new(asked));
         self.actions.push_back(Action::Send(id));
+        self.asked.entry(id).insert_entry(Box::new(asked)).into_mut()
     }
 
     /// Puts `stamp`, the leader's state as this pod last heard it, on a call that has none yet. The leader admits only writes
@@ -339,7 +379,7 @@ impl Ingress {
     /// Handles the response to a call. A late or repeated response is ignored.
     pub fn handle_response(&mut self, now: Time, id: CallId, response: Response, map: &Locator<'_>) {
         let Some(asked) = self.asked.get_mut(&id) else { return };
-        let client = asked.client;
+        let (client, shard) = (asked.client, asked.call.shard);
         match response {
             Response::AskAgain(leader) => {
                 // Retry at once only if another leader is named. Otherwise wait for the next check, or the call would spin
@@ -392,11 +432,17 @@ impl Ingress {
             | Response::Done => {}
         }
         self.asked.remove(&id);
-        self.answered(now, client, response, map);
+        self.answered(now, client, (shard, response), map);
     }
 
     /// Handles the response that ends a request's current phase, and begins the next phase.
-    fn answered(&mut self, now: Time, client: ClientId, response: Response, map: &Locator<'_>) {
+    fn answered(
+        &mut self,
+        now: Time,
+        client: ClientId,
+        (shard, response): (Shard, Response),
+        map: &Locator<'_>,
+    ) {
         let Some(pending) = self.clients.get_mut(&client) else { return };
         match (&mut pending.phase, response) {
             (Phase::FindBatch(_), Response::Batch(batch)) => {
@@ -407,7 +453,7 @@ impl Ingress {
                 let order_batch = |index: u64| {
                     known(index).filter(|b| b.incarnation >= batch.incarnation).or(Some(batch.clone()))
                 };
-                let map = Locator { shards: map.shards, order_batch: &order_batch };
+                let map = Locator { order_batch: &order_batch, ..*map };
                 self.advance(now, client, &map);
             }
             (&mut Phase::FindBatch(index), Response::NoBatch) => {
@@ -446,6 +492,10 @@ impl Ingress {
                 self.ask(now, client, Shard::CLUSTER, kind);
             }
             (&mut Phase::Loaded { n }, Response::Done) => self.end(client, Outcome::Done(Answer::Loaded(n))),
+            (Phase::Lookup(lookup), Response::Outcome(Outcome::Done(answer))) => {
+                lookup.add(shard, answer);
+                self.finish_lookup(client);
+            }
             (Phase::Main, Response::Outcome(outcome)) => self.reply(client, outcome),
             (_, Response::Outcome(outcome)) => self.end(client, outcome),
             (_, _) => self.end(client, Outcome::Unknown),

@@ -4,6 +4,7 @@
 //! the call until it is answered.
 
 mod ingress;
+mod lookups;
 mod pauses;
 mod quorum_reads;
 
@@ -143,7 +144,8 @@ impl Router {
     /// Runs `step` on the open requests, and sends the calls and replies that result.
     fn advance(&mut self, pod: &mut RouterEnv, step: impl FnOnce(&mut Ingress, &Locator)) {
         let order_batch = |index| pod.shards.cluster().order_batch(index).cloned();
-        let map = Locator { shards: self.config.shards, order_batch: &order_batch };
+        let map =
+            Locator { shards: self.config.shards, level: pod.shards.level(), order_batch: &order_batch };
         step(&mut self.ingress, &map);
         while let Some(action) = self.ingress.next_action() {
             match action {
@@ -156,7 +158,7 @@ impl Router {
     /// The shard of a cart, a user or an item. `None` for a cart id that belongs to no known shard.
     pub fn shard_of(&self, entity: &Entity, shards: &Shards) -> Option<Shard> {
         let order_batch = |index| shards.cluster().order_batch(index).cloned();
-        let map = Locator { shards: self.config.shards, order_batch: &order_batch };
+        let map = Locator { shards: self.config.shards, level: shards.level(), order_batch: &order_batch };
         Some(match entity {
             Entity::Order(order) => map.order(order)?.ok()?.0,
             Entity::User(user) => map.user(user.as_str()),
@@ -206,7 +208,7 @@ impl Router {
     fn send_call(&mut self, pod: &mut RouterEnv, id: CallId) {
         let Some(shard) = self.ingress.shard_of(id) else { return };
         let (now, me, timing) = (pod.now, self.config.me, self.config.timing);
-        if self.reads_by_quorum(now, id, shard, pod.out) {
+        if self.reads_by_quorum(pod, id, shard) {
             return;
         }
         // A write needs a recent stamp from the leader, to show that it is not a delayed copy. If this pod has none, it sends the

@@ -1,28 +1,25 @@
 //! Quorum reads: with [`Protocol::Quorum`], a read of an item or a user asks a majority of the replicas instead of the leader.
 //!
 //! The pod asks all replicas of the shard, including its own. Each answers from its applied state, and names the last unapplied
-//! entry that may change the answer. [`judge`] decides whether the answers prove a current value. They do not while a write is in
-//! progress, or if too few replicas answer. The pod then asks the leader, or the replicas again if there is no leader.
+//! entry that may change the answer. [`judge_among`] decides whether the answers prove a current value. They do not while a write
+//! is in progress, or if too few replicas answer. The pod then asks the leader, or the replicas again if there is no leader.
+//!
+//! The values of a lookup are large. So a pod with a replica of its own reads that one first, and if no write is in progress there,
+//! asks the others only for their positions.
 
-use super::ingress::QuorumRead;
+use super::ingress::{QuorumRead, ReplicaAnswer};
 use super::{Router, RouterEnv};
 use crate::config::Protocol;
+use crate::io::Stage;
 use crate::io::message::{CallId, CallKind, Message, Response, Shown};
-use crate::io::{RoundBuffer, Stage};
-use kassa_protocols::ids::{Module, PodId, Shard};
-use kassa_protocols::paxos::{Verdict, judge};
-use kassa_protocols::time::Time;
-use std::collections::BTreeMap;
+use kassa_contract::request::Op;
+use kassa_protocols::ids::{Member, Module, PodId, Shard};
+use kassa_protocols::paxos::{ReadState, Verdict, judge_among};
 
 impl Router {
     /// Starts or continues a quorum read for the call, if possible. Returns `false` if the call must go to the leader instead.
-    pub(super) fn reads_by_quorum(
-        &mut self,
-        now: Time,
-        id: CallId,
-        shard: Shard,
-        out: &mut RoundBuffer,
-    ) -> bool {
+    pub(super) fn reads_by_quorum(&mut self, pod: &mut RouterEnv, id: CallId, shard: Shard) -> bool {
+        let (now, me, out) = (pod.now, self.config.me, &mut *pod.out);
         let protocol = if shard.module == Module::Stock { self.config.stock } else { self.config.payment };
         let asked =
             self.ingress.asked.get_mut(&id).filter(|asked| asked.is_lookup && protocol == Protocol::Quorum);
@@ -34,40 +31,85 @@ impl Router {
         {
             return now < gathering.until;
         }
-        let replicas = self.routes.replicas(shard);
-        let near: Vec<PodId> = replicas.iter().copied().filter(|&pod| out.is_up(pod)).collect();
-        if near.len() <= replicas.len() / 2 {
+        let all = self.routes.replicas(shard);
+        let replicas: Vec<PodId> = all.iter().copied().filter(|&pod| out.is_up(pod)).collect();
+        if replicas.len() <= all.len() / 2 {
             return false;
         }
         out.mark(asked.call.trace, Stage::SentToReplicas(shard));
-        let until = now + self.config.timing.read_patience;
-        asked.gathering = Some(QuorumRead { until, asked: near.len(), answers: BTreeMap::new() });
-        for pod in near {
-            out.send_or_relay(pod, Message::Read { shard, id, op: operation.request.op.clone() });
+        let op = &operation.request.op;
+        let has_replica = replicas.contains(&me) && pod.shards.group(shard).is_some();
+        // A repeat asks all replicas for their values, since the own one may be what has kept the read from ending.
+        let awaits_own = has_replica && matches!(op, Op::Lookup(..)) && asked.gathering.is_none();
+        for &replica in replicas.iter().filter(|&&replica| replica == me || !awaits_own) {
+            out.send_or_relay(replica, Message::Read { shard, id, op: op.clone() });
         }
+        let (until, answers) = (now + self.config.timing.read_patience, Vec::with_capacity(replicas.len()));
+        asked.gathering = Some(QuorumRead { until, replicas, awaits_own, answers });
         true
     }
 
     pub fn handle_read_answer(&mut self, pod: &mut RouterEnv, from: PodId, id: CallId, shown: Shown) {
-        let (now, Some(asked)) = (pod.now, self.ingress.asked.get_mut(&id)) else { return };
-        let Some(gathering) = &mut asked.gathering else { return };
-        gathering.answers.insert(from, shown);
-        let states = gathering.answers.values().map(|shown| (shown.by, shown.state));
-        match judge(&states.collect::<Vec<_>>()) {
-            Verdict::Return(answer) => {
-                let Some(shown) = gathering.answers.values().nth(answer) else { return };
-                let response = Response::Outcome(shown.outcome.clone());
+        if from == self.config.me {
+            self.ask_other_replicas(pod, id, shown.state);
+        }
+        self.gather(
+            pod,
+            id,
+            ReplicaAnswer { from, position: (shown.by, shown.state), value: Some(shown.outcome) },
+        );
+    }
+
+    pub fn handle_position(
+        &mut self,
+        pod: &mut RouterEnv,
+        from: PodId,
+        id: CallId,
+        position: (Member, ReadState),
+    ) {
+        self.gather(pod, id, ReplicaAnswer { from, position, value: None });
+    }
+
+    /// Continues a read that has waited for this pod's `own` replica.
+    fn ask_other_replicas(&mut self, pod: &mut RouterEnv, id: CallId, own: ReadState) {
+        let Some(asked) = self.ingress.asked.get_mut(&id) else { return };
+        let (CallKind::Op(operation), Some(gathering)) = (&asked.call.kind, &mut asked.gathering) else {
+            return;
+        };
+        if !std::mem::take(&mut gathering.awaits_own) {
+            return;
+        }
+        for &replica in gathering.replicas.iter().filter(|&&replica| replica != self.config.me) {
+            let (shard, op) = (asked.call.shard, operation.request.op.clone());
+            let question = if own.is_settled() {
+                Message::ReadPosition { id, op }
+            } else {
+                Message::Read { shard, id, op }
+            };
+            pod.out.send_or_relay(replica, question);
+        }
+    }
+
+    fn gather(&mut self, pod: &mut RouterEnv, id: CallId, answer: ReplicaAnswer) {
+        let (now, from, Some(asked)) = (pod.now, answer.from, self.ingress.asked.get_mut(&id)) else {
+            return;
+        };
+        let Some(QuorumRead { until, replicas, answers, .. }) = &mut asked.gathering else { return };
+        answers.retain(|earlier| earlier.from != from);
+        answers.push(answer);
+        let positions: Vec<_> = answers.iter().map(|answer| answer.position).collect();
+        match judge_among(&positions, |index| answers[index].value.is_some()) {
+            Verdict::Return(index) => {
+                let response =
+                    Response::Outcome(answers[index].value.take().expect("the verdict names a value"));
                 self.reads_settled += 1;
                 pod.out.mark(asked.call.trace, Stage::AnsweredBy(from));
                 self.advance(pod, |ingress, map| ingress.handle_response(now, id, response, map));
             }
             Verdict::Wait => {
-                let all_have_answered = gathering.answers.len() == gathering.asked;
-                if all_have_answered
-                    && now < gathering.until
-                    && self.routes.leader(asked.call.shard).is_some()
-                {
-                    gathering.until = now;
+                let all_have_answered = answers.len() == replicas.len();
+                if all_have_answered && now < *until && self.routes.leader(asked.call.shard).is_some() {
+                    *until = now;
                     self.send_call(pod, id);
                 }
             }

@@ -61,6 +61,20 @@ impl Shards {
         }
     }
 
+    /// Like [`Self::handle_read`], without the value.
+    pub fn handle_read_position(&mut self, from: PodId, id: CallId, op: &Op, out: &mut RoundBuffer) {
+        let position = match Typed::of(op, OpId(0), self.config.shards) {
+            Typed::Stock(no, access) => self.stock.get_mut(no).and_then(|it| it.service.position(&access)),
+            Typed::Payment(no, access) => {
+                self.payment.get_mut(no).and_then(|it| it.service.position(&access))
+            }
+            Typed::Cluster(_) | Typed::Purchase(..) | Typed::CreateOrder(_) | Typed::Order(..) => None,
+        };
+        if let Some(position) = position {
+            out.send_or_relay(from, Message::Position { id, position: Box::new(position) });
+        }
+    }
+
     /// Takes a message about checkouts or carts.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the shards tell the other messages apart")]
     pub fn handle_message(

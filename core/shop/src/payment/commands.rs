@@ -8,7 +8,7 @@ use crate::receipt::Receipt;
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Actor, CorrectionRequest, Locator, RefundRequest, ShipmentRequest};
+use kassa_contract::orders::{Actor, Correction, CorrectionRequest, Locator, RefundRequest, ShipmentRequest};
 use kassa_contract::request::UserId;
 use kassa_contract::v1::WalletAdjustment;
 use kassa_protocols::ids::{OpId, ShardNo, TxnId};
@@ -142,19 +142,31 @@ pub enum Command {
         amount: Money,
         actor: Actor,
     },
+    /// Takes the place of `Correct` for a tracking number from cluster level 5 on. The two differ only for a shipment whose
+    /// reference is empty, which `Correct` refuses.
+    Track {
+        order: Locator,
+        request: Box<CorrectionRequest>,
+    },
 }
 
 impl Command {
     /// The form of this command that a leader logs at this cluster level. A request with newer fields shows that the
     /// cluster has their level, even if the leader has not heard of it yet.
     #[must_use]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few commands have a later form")]
     pub fn at_level(self, level: Level) -> Self {
-        if matches!(&self, Self::Refund { refund, .. } if level.max(refund.own_level()) >= Level::TAX_BY_LINES)
-            && let Self::Refund { order, refund } = self
-        {
-            Self::RefundTaxedByLines { order, refund }
-        } else {
-            self
+        match self {
+            Self::Refund { order, refund } if level.max(refund.own_level()) >= Level::TAX_BY_LINES => {
+                Self::RefundTaxedByLines { order, refund }
+            }
+            Self::Correct { order, request }
+                if level >= Level::EMPTY_REFERENCES
+                    && matches!(request.correction, Correction::Track { .. }) =>
+            {
+                Self::Track { order, request }
+            }
+            other => other,
         }
     }
 
@@ -180,6 +192,7 @@ impl Command {
             | Self::Refund { .. }
             | Self::RefundTaxedByLines { .. }
             | Self::Correct { .. }
+            | Self::Track { .. }
             | Self::Expire(_)
             | Self::Delivered { .. } => None,
             Self::PayOrder { order, .. }
@@ -204,6 +217,7 @@ impl Command {
         | Self::RefundTaxedByLines { order, .. }
         | Self::Ship { order, .. }
         | Self::Correct { order, .. }
+        | Self::Track { order, .. }
         | Self::Extend { order, .. } = self
         {
             Some(order)
@@ -221,7 +235,7 @@ impl Command {
             }
             Self::Refund { refund, .. } | Self::RefundTaxedByLines { refund, .. } => refund.actor.as_ref(),
             Self::Ship { shipment, .. } => shipment.actor.as_ref(),
-            Self::Correct { request, .. } => request.actor.as_ref(),
+            Self::Correct { request, .. } | Self::Track { request, .. } => request.actor.as_ref(),
             Self::AddFundsBy { actor, .. } | Self::PayBy { actor, .. } => Some(actor),
             _ => None,
         }
@@ -251,7 +265,9 @@ impl Command {
                 format!("refund {} of order {}", refund.id, order.to_ref())
             }
             Self::Ship { order, shipment } => format!("shipment {} of order {}", shipment.id, order.to_ref()),
-            Self::Correct { order, request } => format!("correct {} of order {}", request.id, order.to_ref()),
+            Self::Correct { order, request } | Self::Track { order, request } => {
+                format!("correct {} of order {}", request.id, order.to_ref())
+            }
             Self::Extend { order, .. } => format!("extend order {}", order.to_ref()),
             Self::Expire(_) | Self::Delivered { .. } | Self::Trim(_) => return None,
             Self::Upgrade | Self::Backfill(_) => return None,

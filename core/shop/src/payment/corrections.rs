@@ -11,12 +11,21 @@ use kassa_contract::request::Refusal;
 use kassa_contract::v1::Declined;
 use kassa_protocols::tables::State;
 
+/// What a tracking number does to a shipment whose reference is empty.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum EmptyReference {
+    /// The rule of cluster level 4.
+    Final,
+    Replaced,
+}
+
 impl Payments {
     pub(super) fn correct(
         &mut self,
         view: &mut State,
         order: &Locator,
         asked: &CorrectionRequest,
+        empty: EmptyReference,
     ) -> RuleResult {
         let record = orders::existing(view, order)?;
         let (order, time, version) = (&record.order, self.ledger.head().time, record.order.version + 1);
@@ -28,7 +37,9 @@ impl Payments {
             Correction::VoidShipment { reason } => {
                 void_shipment(order, asked, Void { time, version, reason })?
             }
-            Correction::Track { reference } => track(order, asked, Tracking { time, version, reference })?,
+            Correction::Track { reference } => {
+                track(order, asked, Tracking { time, version, reference }, empty)?
+            }
         };
         Ok(self.decide(view, &record, event))
     }
@@ -82,10 +93,15 @@ fn check_returns(order: &Order, voided: &Shipment) -> Result<(), Declined> {
     Ok(())
 }
 
-fn track(order: &Order, asked: &CorrectionRequest, tracking: Tracking) -> RuleResult<OrderEvent> {
+fn track(
+    order: &Order,
+    asked: &CorrectionRequest,
+    tracking: Tracking,
+    empty: EmptyReference,
+) -> RuleResult<OrderEvent> {
     let shipment = order.shipments.iter().find(|it| it.id == asked.id).ok_or(Declined::ShipmentNotFound)?;
     check_standing(order, shipment)?;
-    match shipment.current_reference() {
+    match shipment.current_reference().filter(|_| shipment.is_tracked() || empty == EmptyReference::Final) {
         Some(known) if *known == tracking.reference => return Err(orders::repeated(order)),
         Some(_) => return Err(Declined::IdReused.into()),
         None => orders::check_version(order, asked.if_version)?,

@@ -68,6 +68,7 @@ use super::ledger::{
 };
 use super::machine::{Machine, Records, decode, from_pages, save, to_pages};
 use super::receipt::{CartPayment, Receipt};
+use corrections::EmptyReference;
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{Account, AccountId, Balance, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
@@ -510,7 +511,12 @@ impl Payments {
                 self.refund(view, order, refund, TaxRule::ByLines)?
             }
             Command::Ship { order, shipment } => self.ship(view, order, shipment)?,
-            Command::Correct { order, request } => self.correct(view, order, request)?,
+            Command::Correct { order, request } => {
+                self.correct(view, order, request, EmptyReference::Final)?
+            }
+            Command::Track { order, request } => {
+                self.correct(view, order, request, EmptyReference::Replaced)?
+            }
             Command::Extend { order, until, now } => self.extend(view, order, *until, *now)?,
             Command::Upgrade => {
                 self.upgrade();

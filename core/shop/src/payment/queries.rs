@@ -3,9 +3,9 @@
 use super::{CartRef, Command, Outcome, Payments, RuleResult, orders, placed_before};
 use crate::batch::{BatchRecord, Load};
 use crate::context::View;
-use crate::ledger::{Ledger, Read, find_adjustment};
+use crate::ledger::{Accounts, Ledger, Read, find_adjustment};
 use crate::machine::{Effect, Sharded};
-use kassa_contract::ledger::{LedgerOp, LedgerTime, Unfinished};
+use kassa_contract::ledger::{AccountId, LedgerOp, LedgerTime, Unfinished};
 use kassa_contract::orders::{Locator, Purchase};
 use kassa_contract::request::{Answer, Refusal, UserId};
 use kassa_contract::v1::AdjustmentId;
@@ -21,6 +21,8 @@ pub enum Query {
     /// Asks how to answer a purchase whose order id is known to be in use: with the stored order if the purchase is a
     /// repeat, and otherwise with a refusal.
     Placed(Arc<Purchase>),
+    /// The customers with these ids, as `/v1` shows them.
+    Lookup(Arc<[AccountId]>),
 }
 
 impl Payments {
@@ -39,6 +41,9 @@ impl Payments {
                 }
                 Ok(Outcome::Done(Answer::PaymentStatus(payments.standing(user.incarnation).is_some())))
             }
+            Query::Lookup(ids) => Ok(Outcome::Done(Answer::Accounts(
+                ids.iter().filter_map(|id| self.users.find(view, id)).collect(),
+            ))),
             Query::Ledger(op) => Ok(self.read_ledger(view, op).into()),
             Query::Adjustment(user, id) => {
                 Ok(self.existing(view, user).and_then(|_| find_adjustment(view, &user.0, id)).into())
@@ -71,12 +76,10 @@ impl Payments {
         let charges = self.unfinished.keys().next().copied().zip(self.unfinished.keys().next_back().copied());
         self.ledger.read(view, &self.users, op, Unfinished { charges, deliveries: self.outbox.numbers() })
     }
-}
 
-impl Sharded for Payments {
-    fn effect(&self, command: &Command, query: &Query) -> Effect {
-        let Query::User(id) = query else { return Effect::Changes };
-        let changes = if let Command::CreateUser { user } = command {
+    /// Whether the command may change the user's money or version.
+    fn may_change(&self, command: &Command, id: &UserId) -> bool {
+        if let Command::CreateUser { user } = command {
             user == id
         } else if let Command::Load(batch) = command {
             matches!(batch.load, Load::Users { .. }) && id.index().is_some_and(|index| batch.covers(index))
@@ -88,6 +91,20 @@ impl Sharded for Payments {
             true
         } else {
             command.user() == Some(id) || command.order().is_some_and(|order| order.may_be_of(id))
+        }
+    }
+}
+
+impl Sharded for Payments {
+    fn effect(&self, command: &Command, query: &Query) -> Effect {
+        let changes = match query {
+            Query::User(id) => self.may_change(command, id),
+            Query::Lookup(ids) => ids.iter().any(|id| self.may_change(command, &UserId(id.clone()))),
+            Query::Status(_)
+            | Query::Ledger(_)
+            | Query::Adjustment(..)
+            | Query::Order(_)
+            | Query::Placed(_) => true,
         };
         match (changes, command) {
             (true, Command::Prepare(_)) => Effect::Begins,

@@ -185,6 +185,17 @@ impl Command {
         if let Self::ConfirmAll { watermarks, .. } = self { watermarks } else { &[] }
     }
 
+    /// The transactions that the command confirms.
+    pub(super) fn confirmed(&self) -> &[TxnId] {
+        if let Self::Confirm { txns, .. } = self {
+            txns
+        } else if let Self::ConfirmAll { txns, .. } = self {
+            txns
+        } else {
+            &[]
+        }
+    }
+
     /// The item that a client's write changes. If a majority of the replicas answers a read of that item instead of the
     /// leader, the read waits until this command is applied.
     pub fn item(&self) -> Option<&ItemId> {

@@ -3,7 +3,8 @@
 //! its predecessor would have.
 
 use super::*;
-use crate::machine::Saved;
+use crate::machine::{Effect, Saved, Sharded};
+use kassa_contract::ledger::LedgerTime;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
 use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
@@ -209,6 +210,28 @@ proptest! {
                 prop_assert_eq!(live.stock.held_lines(), restarted.stock.held_lines());
                 prop_assert_eq!(item.reserved, books.reserved(&id.into(), incarnation), "{} after {:?}", id, command);
             }
+        }
+    }
+}
+
+proptest! {
+    /// A quorum read answers from the applied state if no unapplied command has an effect, each judged in that state.
+    #[test]
+    fn commands_without_an_effect_leave_a_lookup_as_it_is(
+        applied in prop::collection::vec(any_command(), 0..30),
+        unapplied in prop::collection::vec(any_command(), 1..8),
+        sku in prop::sample::select(&ITEMS[..]),
+    ) {
+        let (mut replica, query) = (Replica::new(), Query::Lookup([sku.into()].into()));
+        replica.run(&Command::Clock(LedgerTime(1)));
+        replica.run(&Command::Create { key: OpId(1), item: ITEMS[0].into(), price: Money::whole(1) });
+        replica.run(&Command::Add { key: OpId(2), item: ITEMS[0].into(), units: 20 });
+        applied.iter().for_each(|command| drop(replica.run(command)));
+        let before = replica.stock.query(&mut replica.state, &query);
+        let harmless = unapplied.iter().take_while(|it| replica.stock.effect(it, &query) == Effect::Nothing).count();
+        for command in &unapplied[..harmless] {
+            replica.run(command);
+            prop_assert_eq!(&replica.stock.query(&mut replica.state, &query), &before, "after {:?}", command);
         }
     }
 }

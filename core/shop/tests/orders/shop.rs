@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use kassa_contract::currency::Currency;
-use kassa_contract::ledger::{Account, Head, LedgerAnswer, LedgerOp, LedgerTime};
+use kassa_contract::ledger::{Account, AccountId, Head, LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Order, Purchase, PurchaseLine};
@@ -12,7 +12,7 @@ use kassa_protocols::ids::{Ballot, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use kassa_shop::checkout::step::Subject;
 use kassa_shop::ledger::{Entry, PAGES, Posting};
-use kassa_shop::machine::{Machine, Saved, Sharded, decode, from_pages};
+use kassa_shop::machine::{Effect, Machine, Saved, Sharded, decode, from_pages};
 use kassa_shop::payment::{self, Payments, ReservedPurchase, placed_before, units_to_reserve};
 use kassa_shop::stock::{self, Stock};
 use std::collections::BTreeMap;
@@ -44,12 +44,12 @@ pub struct Supply {
 
 impl Shop {
     pub fn new() -> Self {
-        let mut payment = Replica::<Payments>::new();
+        let mut payment = Replica::<Payments>::new(payment::Query::Lookup, &[CUSTOMER, "bob"]);
         payment.run(&payment::Command::Upgrade);
         payment.run(&payment::Command::Put { user: CUSTOMER.into(), adjustment: None });
         Self {
             payment,
-            stock: Replica::new(),
+            stock: Replica::new(stock::Query::Lookup, &["mug", "tea", "coat"]),
             level: Level::HIGHEST,
             now: LedgerTime(0),
             supply: Supply::default(),
@@ -178,15 +178,20 @@ fn txn_id(n: u64) -> TxnId {
 }
 
 /// A state machine with its records.
-pub struct Replica<M> {
+pub struct Replica<M: Machine> {
     pub machine: M,
     pub state: State,
+    /// The lookups whose answers each command must keep, unless the machine says that the command has an effect on them.
+    lookups: Vec<M::Query>,
 }
 
-impl<M: Sharded> Replica<M> {
-    fn new() -> Self {
-        let mut replica =
-            Self { machine: M::default(), state: State::new(Shard::CLUSTER, None, Arc::new(())) };
+impl<M: Sharded<Outcome: PartialEq>> Replica<M> {
+    fn new(lookup: fn(Arc<[AccountId]>) -> M::Query, ids: &[&str]) -> Self {
+        let (state, lookups) = (
+            State::new(Shard::CLUSTER, None, Arc::new(())),
+            ids.iter().map(|&id| lookup([id.into()].into())),
+        );
+        let mut replica = Self { machine: M::default(), state, lookups: lookups.collect() };
         replica.run(&M::clock_command(LedgerTime(1)));
         replica
     }
@@ -196,9 +201,23 @@ impl<M: Sharded> Replica<M> {
     pub fn run(&mut self, command: &M::Command) -> (M::Outcome, bool) {
         self.machine = M::default();
         let (mut saved, before) = (Saved::load(&mut self.machine, &self.state), self.state.scan(&[]));
+        let unaffected: Vec<_> = (0..self.lookups.len())
+            .filter(|&no| self.machine.effect(command, &self.lookups[no]) == Effect::Nothing)
+            .collect();
+        let shown = self.look_up(&unaffected);
         let outcome = self.machine.execute(command, &mut self.state);
+        assert_eq!(self.look_up(&unaffected), shown, "a lookup was said to be unaffected by {command:?}");
         saved.save(&self.machine, &mut self.state);
         (outcome, self.state.scan(&[]) != before)
+    }
+
+    /// Answers the lookups with these numbers. Their reads are not counted.
+    fn look_up(&mut self, numbers: &[usize]) -> Vec<M::Outcome> {
+        let reads = self.state.reads;
+        let answers =
+            numbers.iter().map(|&no| self.machine.query(&mut self.state, &self.lookups[no])).collect();
+        self.state.reads = reads;
+        answers
     }
 
     pub fn reads(&self) -> u64 {

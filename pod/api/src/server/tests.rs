@@ -5,12 +5,15 @@ use super::super::{Front, Shop};
 use super::*;
 use crate::access::Gate;
 use crossbeam_channel::Receiver;
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, Outcome, Refusal, Request};
+use kassa_protocols::ids::Module;
 use kassa_protocols::time::Time;
 use kassa_runtime::Handle;
 use kassa_runtime::clock::Clock;
 use kassa_runtime::handle::Event;
+use kassa_runtime::metrics::PodMetrics;
 use std::net::SocketAddr;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -323,6 +326,25 @@ async fn a_pod_with_enough_in_flight_sheds_but_says_that_it_lives() {
     second.send("POST /orders/checkout/o HTTP/1.1\r\nHost: x\r\n\r\n").await;
     pod.answer(paid()).await;
     assert_eq!(second.reply().await.status, 200, "there is room again");
+}
+
+#[tokio::test]
+async fn a_lookup_does_not_queue_behind_readers_of_the_feed() {
+    let pod = pod(Limits { queue_wait: Duration::ZERO, ..Limits::default() }).await;
+    let mut metrics = PodMetrics::default();
+    (metrics.node.shards, metrics.node.may_keep_ledger, metrics.status.level) = (1, true, Level::HIGHEST);
+    pod.handle.board().publish(metrics);
+    let mut unanswered = Vec::new();
+    for _ in 0..4 {
+        let mut reader = pod.client().await;
+        reader.send("GET /v1/events?from=start&part=0/2 HTTP/1.1\r\nHost: x\r\n\r\n").await;
+        unanswered.push((reader, pod.asked().await));
+    }
+    let mut visitor = pod.client().await;
+    visitor.send("GET /v1/items?id=a&id=b HTTP/1.1\r\nHost: x\r\n\r\n").await;
+    let lookup = pod.answer(Outcome::Done(Answer::Accounts(Vec::new()))).await;
+    assert_eq!(lookup.op, Op::Lookup(Module::Stock, ["a".into(), "b".into()].into()));
+    assert_eq!(visitor.reply().await.status, 200);
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use crate::problem::{Problem, ProblemDetails};
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use kassa_books::shapes::{Customer, Entry, Item, ItemOrCustomer, Order};
+use kassa_books::shapes::{Customer, Entry, Item, ItemOrCustomer, List, Order};
 use kassa_contract::request::{Answer, Refusal};
 use kassa_contract::v1::{Declined, V1Answer, V1Op};
 use serde::Serialize;
@@ -13,11 +13,20 @@ use utoipa::ToSchema;
 
 /// The initial buffer size for each result in an answer. It fits the JSON of an order with a few lines.
 const ROW_BYTES: usize = 1_024;
+/// The initial buffer size for each element of a list. It fits the JSON of an item with a few prices.
+const ELEMENT_BYTES: usize = 256;
 
 /// Makes a JSON response. Unlike axum's `Json`, this starts with a buffer that rarely has to grow.
 pub fn respond(resource: &Resource) -> Response {
     let mut body = Vec::with_capacity(ROW_BYTES);
     append_json(&mut body, resource);
+    json_response(body)
+}
+
+/// Like [`respond`], for a page of a list.
+pub fn respond_with_list<T: Serialize>(list: &List<T>) -> Response {
+    let mut body = Vec::with_capacity((list.data.len() + 1) * ELEMENT_BYTES);
+    append_json(&mut body, list);
     json_response(body)
 }
 

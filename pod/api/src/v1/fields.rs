@@ -2,7 +2,7 @@
 
 use crate::arguments::Argument;
 use crate::problem::{Code, Problem};
-use kassa_books::shapes::ledger_time;
+use kassa_books::shapes::{ledger_time, money_schema};
 use kassa_contract::items::LocationId;
 use kassa_contract::ledger::{AccountId, LedgerTime};
 use kassa_contract::money::{Money, MoneyError};
@@ -122,7 +122,7 @@ fn text() -> ObjectBuilder {
 }
 
 fn decimal(sign: &str) -> ObjectBuilder {
-    text().pattern(Some(format!(r"^{sign}[0-9]{{1,15}}(\.[0-9]{{1,18}})?$")))
+    money_schema().pattern(Some(format!(r"^{sign}[0-9]{{1,15}}(\.[0-9]{{1,18}})?$")))
 }
 
 fn whole(min: i64, max: i64) -> ObjectBuilder {

@@ -1,7 +1,8 @@
 //! The routes of `/v1` that read accounts (items and customers), an account's statement (its ledger entries), a customer's
 //! orders, and the feed (the ledger entries of all shards, as events). Searches and the sales report are routed here too.
 
-use super::answers::refuse;
+use super::answers::{Resource, refuse, respond, respond_with_list};
+use super::lookups;
 use super::path_ids::PathIds;
 use super::pod::{Pod, check_ledger};
 use super::query::{self, Query};
@@ -10,13 +11,14 @@ use super::search;
 use crate::document::Document;
 use crate::level::check_level;
 use crate::problem::{Code, Problem};
+use crate::shop::Cost;
 use axum::Json;
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, RawQuery};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
 use kassa_books::feed::{self, Part, Selection, Start};
-use kassa_books::pages::{self, Page};
+use kassa_books::pages;
 use kassa_books::search::low_stock;
 use kassa_books::shapes::{Customer, Entry, Event, Item, ItemOrCustomer, List, Order};
 use kassa_contract::event::{self, event_type};
@@ -74,12 +76,19 @@ impl Read {
         }
     }
 
-    /// Whether the request counts as a search, which is throttled. A search makes work for every shard of a module, even if it
-    /// finds little.
-    pub(crate) fn is_search(self, (_, RawQuery(query)): &Taken) -> bool {
-        let mut parameters = form_urlencoded::parse(query.as_deref().unwrap_or_default().as_bytes());
-        matches!(self, Self::Search | Self::SalesReport)
-            || parameters.any(|(name, _)| name == "available_below")
+    pub(crate) fn cost(self, (_, RawQuery(query)): &Taken) -> Cost {
+        let parameters = form_urlencoded::parse(query.as_deref().unwrap_or_default().as_bytes());
+        let count = |wanted: &str| parameters.filter(|(name, _)| name == wanted).count();
+        match self {
+            Self::Account(_) => Cost::Lookup { ids: 1 },
+            Self::Accounts(_) => match count("id") {
+                0 if count("available_below") > 0 => Cost::Search,
+                0 => Cost::Page,
+                ids => Cost::Lookup { ids },
+            },
+            Self::Statement(_) | Self::Orders | Self::Feed => Cost::Page,
+            Self::Search | Self::SalesReport => Cost::Search,
+        }
     }
 
     /// Answers this read, for the shops' port or the operators' port. The future is boxed so that its code is compiled once, in
@@ -103,7 +112,7 @@ impl Read {
         Ok(match self {
             Self::Search => {
                 let (wanted, paging, level) = search::parse(&text)?;
-                Json(search::answer(&pod_at(level)?, &wanted, &paging).await?).into_response()
+                respond_with_list(&search::answer(&pod_at(level)?, &wanted, &paging).await?)
             }
             Self::SalesReport => {
                 let period = Period::parse(&text, jiff::Timestamp::now())?;
@@ -113,25 +122,23 @@ impl Read {
             }
             Self::Accounts(module) => {
                 let (query, pod) = prepare()?;
-                let page = if !query.ids.is_empty() {
-                    Page {
-                        data: pages::find(&pod, module, &query.ids).await?,
-                        cursor: None,
-                        truncated: false,
-                    }
-                } else if let Some(below) = query.available_below {
-                    low_stock(&pod, below, query.cursor.as_deref(), query.limit).await?
+                let (accounts, cursor) = if query.ids.is_empty() {
+                    let (cursor, limit) = (query.cursor.as_deref(), query.limit);
+                    let page = match query.available_below {
+                        Some(below) => low_stock(&pod, below, cursor, limit).await?,
+                        None => pages::list(&pod, module, cursor, limit).await?,
+                    };
+                    (page.data, page.cursor)
                 } else {
-                    pages::list(&pod, module, query.cursor.as_deref(), query.limit).await?
+                    (lookups::find(handle, module, query.ids.into(), SHARD_WAIT).await?, None)
                 };
-                Json(List::new(page.data.into_iter().map(ItemOrCustomer::from), page.cursor)).into_response()
+                respond_with_list(&List::new(accounts.into_iter().map(ItemOrCustomer::from), cursor))
             }
             Self::Account(module) => {
-                let (_, pod) = prepare()?;
-                let id = [ids.account()];
-                let found =
-                    pages::find(&pod, module, &id).await?.pop().ok_or_else(|| not_found(module, &id[0]))?;
-                Json(ItemOrCustomer::from(found)).into_response()
+                Query::parse(&text, self.parameters())?;
+                let id = ids.account();
+                let found = lookups::find(handle, module, [id.clone()].into(), SHARD_WAIT).await?.pop();
+                respond(&Resource::Account(found.ok_or_else(|| not_found(module, &id))?.into()))
             }
             Self::Statement(module) => {
                 let (query, pod) = prepare()?;
@@ -142,7 +149,7 @@ impl Read {
                 let page = pages::statement(&pod, module, &id, query.cursor.as_deref(), query.limit).await?;
                 let page = page.ok_or_else(|| not_found(module, &id))?;
                 let list = List::new(page.data.iter().filter_map(Entry::of), page.cursor);
-                Json(List { truncated: page.truncated, ..list }).into_response()
+                respond_with_list(&List { truncated: page.truncated, ..list })
             }
             Self::Orders => {
                 let (query, pod) = prepare()?;
@@ -150,11 +157,11 @@ impl Read {
                 let page = pages::orders(&pod, &id, query.cursor.as_deref(), query.limit)
                     .await?
                     .ok_or_else(|| not_found(Payment, &id))?;
-                Json(List::new(page.data.into_iter().map(Order::from), page.cursor)).into_response()
+                respond_with_list(&List::new(page.data.into_iter().map(Order::from), page.cursor))
             }
             Self::Feed => {
                 let (query, pod) = prepare()?;
-                Json(events(&pod, &check_ledger(handle)?.origin.cluster, query).await?).into_response()
+                respond_with_list(&events(&pod, &check_ledger(handle)?.origin.cluster, query).await?)
             }
         })
     }

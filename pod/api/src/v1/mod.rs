@@ -5,8 +5,8 @@
 //!   the `bodies`, whose `fields`, `containers` and `currencies` validate themselves while `json` parses them.
 //!   `answers` converts the result to JSON.
 //! - [`lists`] reads accounts, statements and the feed, with the parameters in `query`. It reaches the shards through [`Pod`].
-//!   The operators' port serves these routes too, for the console. Two of them have files of their own: `search` and
-//!   `sales_report`.
+//!   The operators' port serves these routes too, for the console. Three kinds have files of their own: `lookups`, `search`
+//!   and `sales_report`.
 
 mod answers;
 mod bodies;
@@ -15,6 +15,7 @@ mod currencies;
 mod fields;
 mod json;
 pub mod lists;
+mod lookups;
 mod path_ids;
 mod pod;
 mod query;

@@ -13,7 +13,7 @@ use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Schema, Type};
 
 const LIMIT_DEFAULT: u16 = 100;
 const LIMIT_MAX: u16 = 1_000;
-/// The most `id` parameters in a query. Each costs one call to a shard.
+/// The most `id` parameters in a query.
 const IDS_MAX: usize = 128;
 
 #[derive(Debug, Default)]

@@ -59,34 +59,43 @@ struct SalesRow {
     /// How many orders were paid.
     orders: u64,
     /// The totals of those orders: after discounts, with tax, and before refunds.
+    #[schema(format = "money")]
     sales: String,
     /// The discounts of those orders and of their lines.
+    #[schema(format = "money")]
     discounts: String,
     /// The tax that `sales` contains.
+    #[schema(format = "money")]
     tax: String,
     /// The amount that was refunded on this day, for orders of any day.
+    #[schema(format = "money")]
     refunds: String,
     /// The tax that `refunds` contains.
+    #[schema(format = "money")]
     refunded_tax: String,
     /// The part of `sales` that wallets paid.
+    #[schema(format = "money")]
     wallet_sales: String,
     /// The part of `sales` that payment providers took.
+    #[schema(format = "money")]
     external_sales: String,
     /// The part of `refunds` that went to wallets.
+    #[schema(format = "money")]
     wallet_refunds: String,
     /// The part of `refunds` that payment providers have to pay, or have settled.
+    #[schema(format = "money")]
     external_refunds: String,
     /// The refunds of any day that were voided on this day. Subtract this amount from `refunds`.
-    #[schema(required = false)]
+    #[schema(required = false, format = "money")]
     voided_refunds: String,
     /// The tax that `voided_refunds` contains.
-    #[schema(required = false)]
+    #[schema(required = false, format = "money")]
     voided_tax: String,
     /// The part of `voided_refunds` that was taken back from wallets.
-    #[schema(required = false)]
+    #[schema(required = false, format = "money")]
     voided_wallet_refunds: String,
     /// The part of `voided_refunds` that payment providers have failed to pay, or have reversed.
-    #[schema(required = false)]
+    #[schema(required = false, format = "money")]
     voided_external_refunds: String,
 }
 

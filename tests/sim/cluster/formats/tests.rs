@@ -33,6 +33,7 @@ fn requests_and_refusals_have_their_levels() {
     assert_eq!(level_of(&ship.with_actor(&"packer-2".into())), 4);
     assert_eq!(level_of(&Op::Ledger(Shard::CLUSTER, LedgerOp::Voids(Vec::new()))), 4);
     assert_eq!(level_of(&CallKind::Cluster(cluster::Command::Zone { pod: PodId(0), zone: None })), 4);
+    assert_eq!(level_of(&Op::Lookup(Module::Stock, [].into())), 5);
 
     let refusals = [Declined::StockBehind, Declined::TooManyLocations, Declined::RefundNotFound];
     assert_eq!(refusals.map(|why| level_of(&Outcome::Refused(why.into()))), [2, 3, 4]);

@@ -2,7 +2,7 @@
 //! that clients put into it.
 
 use super::shop::{Record, Shop, Target};
-use super::v1;
+use super::{lookups, v1};
 use kassa_contract::request::{Answer, Op, Outcome, Refusal};
 use kassa_contract::v1::Declined;
 use std::collections::BTreeMap;
@@ -12,6 +12,11 @@ use std::collections::BTreeMap;
 /// # Errors
 /// Returns the reason why the outcome cannot be right.
 pub fn check(shop: &Shop, record: &Record) -> Result<(), &'static str> {
+    if let (Op::Lookup(module, ids), Some(Outcome::Done(_) | Outcome::Refused(_))) =
+        (&record.op, &record.outcome)
+    {
+        return lookups::check(shop, record, *module, ids);
+    }
     match &record.outcome {
         None => Err("has no end"),
         Some(Outcome::Unknown) => Err("an unknown end is asked about again"),

@@ -13,10 +13,12 @@ use super::sums;
 use super::v1::effects::{self, Effect, Timed};
 use super::v1::{coverage, units_at};
 use kassa_contract::items::split_account;
+use kassa_contract::ledger::AccountId;
 use kassa_contract::level::Level;
 use kassa_contract::orders::OrderState;
 use kassa_contract::request::{Answer, ItemId, Op, Outcome, Refusal};
 use kassa_contract::v1::{Declined, V1Op};
+use kassa_protocols::ids::Module;
 
 /// How long a duplicate attempt of a sale may keep units reserved after the sale was answered. Without
 /// faults, such a reservation is resolved within two seconds.
@@ -69,7 +71,7 @@ fn check_answers(shop: &Shop, faults: u64) -> Report {
             &mut report,
             Book::PaymentTold,
             &format!("user {id}"),
-            &history(shop, None, "", touches, own),
+            &history(shop, &id.0, None, "", touches, own),
         );
     }
     let has_locations = shop.level_began_us(Level::COMMERCE).is_some();
@@ -109,7 +111,7 @@ fn stock_history<'a>(
         Some((units, if is_exact { 0 } else { slack(shop, item, location, no, faults) }))
     };
     let own = effects.iter().filter_map(|it| Some((it, models::item::moved_at(shop, it, item, location)?)));
-    let mut history = history(shop, Some(item), location, touches, own);
+    let mut history = history(shop, &shop.items[item].id.0, Some(item), location, touches, own);
     for entry in history.iter_mut().filter(|entry| may_be_of_a_pay(shop, entry.op.record)) {
         entry.ret = None;
     }
@@ -128,6 +130,7 @@ fn is_sale(record: &Record) -> bool {
 /// other requests' reservations may have hidden from it.
 fn history<'a>(
     shop: &'a Shop,
+    id: &AccountId,
     item: Option<usize>,
     location: &'a str,
     touches: impl Fn(usize, &Record) -> Option<(u64, u64)>,
@@ -144,12 +147,16 @@ fn history<'a>(
             Some(Outcome::Refused(_)) => true,
             _ => continue,
         };
-        let Some((units, slack)) = touches(no, record) else { continue };
-        let op = Seen { shop, record, effect: None, item, location, units, slack };
+        let looked_up = record.looked_up(if item.is_some() { Module::Stock } else { Module::Payment }, id);
+        let Some((units, slack)) = looked_up.map(|_| (0, 0)).or_else(|| touches(no, record)) else {
+            continue;
+        };
+        let op = Seen { shop, record, effect: None, looked_up, item, location, units, slack };
         history.push(Entry { call: record.call_us, ret: record.ret_us, is_look, op });
     }
     for (&Timed { effect, record, call_us, ret_us }, units) in effects {
-        let op = Seen { shop, record, effect: Some(effect), item, location, units, slack: 0 };
+        let op =
+            Seen { shop, record, effect: Some(effect), looked_up: None, item, location, units, slack: 0 };
         history.push(Entry { call: call_us, ret: ret_us, is_look: false, op });
         if matches!(effect, Effect::Place(..)) && units > 0 {
             // The item must have been for sale. That is a look of its own, since stock may tell the price later

@@ -2,6 +2,7 @@
 
 use kassa_contract::request::Op;
 use kassa_contract::v1::V1Op;
+use kassa_protocols::ids::Module;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -91,6 +92,7 @@ impl Book {
                 | Op::AddStock { .. }
                 | Op::SubtractStock { .. }
                 | Op::LoadItems { .. }
+                | Op::Lookup(Module::Stock, _)
         ) || matches!(op, Op::V1(op) if matches!(**op, V1Op::PutItem(_) | V1Op::AdjustStock(..) | V1Op::FindStockAdjustment(..)));
         match (is_stock, is_held) {
             (true, false) => Self::StockTold,

@@ -14,6 +14,7 @@
 //! - [`books`] runs the checks, and reports its [`findings`].
 //! - [`answers`] checks that each answer fits its request.
 //! - [`linear`] searches for a sequential order that the [`models`] of a user and an item allow.
+//! - `lookups` checks the ids and the versions that lookups of items and customers show.
 //! - `sums` checks that no money and no units appeared or vanished.
 //! - [`feed`] checks that the ledger's events agree with the answers.
 //! - [`v1`] extends the checks to purchases, holds, shipments, refunds and corrections. Elsewhere, an "order" is mostly a
@@ -26,6 +27,7 @@ pub mod books;
 pub mod feed;
 pub mod findings;
 pub mod linear;
+mod lookups;
 pub mod models;
 pub mod shop;
 mod sums;

@@ -16,6 +16,7 @@ use super::shop::{Record, Shop};
 use super::v1::effects::Effect;
 use kassa_contract::currency::Amounts;
 use kassa_contract::items::Listing;
+use kassa_contract::ledger::Account;
 use kassa_contract::money::Money;
 use kassa_contract::orders::Ref;
 use kassa_contract::request::{Answer, Op, Outcome, Refusal};
@@ -30,6 +31,8 @@ pub struct Seen<'a> {
     pub record: &'a Record,
     /// The change that a `/v1` write made. If `None`, this entry stands for the request's answer.
     pub effect: Option<Effect<'a>>,
+    /// The account as the request has shown it, if the request is a lookup.
+    pub looked_up: Option<&'a Account>,
     /// The item's index in `shop.items`, of which the request asked for or moved `units`. `None` for a user.
     pub item: Option<usize>,
     /// The item's location whose history this is.
@@ -152,6 +155,7 @@ impl State<Seen<'_>> for User {
         let with_credit = |credit: Money| Self { credit, ..self.clone() };
         let after = match (&record.op, record.target.order, record.outcome.as_ref()?) {
             (Op::V1(_), ..) => return self.after_v1(seen),
+            (Op::Lookup(..), ..) => return same_if(self.is_shown_by(seen.looked_up?)),
             (Op::LoadUsers { credit, .. }, _, Outcome::Done(_)) => return Some(self.reset(*credit)),
             (_, Some(order), Outcome::Refused(why)) => return same_if(self.refuses(seen, order, why)),
             (Op::Pay { amount, .. }, _, Outcome::Refused(Refusal::InsufficientCredit)) => {
@@ -208,6 +212,7 @@ impl State<Seen<'_>> for Item {
         let outcome = record.outcome.as_ref()?;
         match (&record.op, outcome) {
             (Op::V1(_), _) => return self.after_v1(seen),
+            (Op::Lookup(..), _) => return self.is_looked_up_as(seen, seen.looked_up?).then_some(after),
             (_, Outcome::Done(Answer::Item { price, .. })) if self.price_in(seen, None) != Some(*price) => {
                 return None;
             }

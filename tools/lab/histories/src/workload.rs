@@ -27,7 +27,7 @@ const ORDERS_IN_PLAY: usize = 6;
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
     pub clients: usize,
-    /// The number of operations in the run, without the final reads.
+    /// The number of operations in the run, without lookups and the final reads.
     pub operations: usize,
     pub users: usize,
     pub items: usize,
@@ -143,7 +143,7 @@ impl Workload {
     /// is done. A batch of orders is reloaded only if `quiet` says that no fault is active.
     pub fn next(&mut self, client: usize, quiet: bool, now_us: u64, rng: &mut impl Rng) -> Option<usize> {
         let (op, old_key) = self.pick(client, quiet, rng)?;
-        self.left = self.left.saturating_sub(1);
+        self.left = self.left.saturating_sub(usize::from(!matches!(op, Op::Lookup(..))));
         let target = self.shop.target(&op);
         self.batch_in_flight += usize::from(target.batch);
         self.items_in_flight += usize::from(target.batch && target.item.is_some());
@@ -185,6 +185,9 @@ impl Workload {
         let is_due = self.reloads_left > 0 && self.left <= self.reload_after;
         if is_due && self.frozen == Frozen::Nothing && self.batch_is_there() {
             self.reload(quiet, rng);
+        }
+        if self.is_v1_open && rng.random_ratio(1, 5) {
+            return Some((self.lookup(rng), None));
         }
         // Early in a run there may be nothing to pick. The client then asks about an id that does not exist.
         let picked = (0..20).find_map(|_| self.at_random(rng));

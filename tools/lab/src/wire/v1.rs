@@ -3,13 +3,15 @@
 
 mod answers;
 
-pub(super) use answers::outcome;
+pub(super) use answers::{accounts, outcome};
 
+use kassa_contract::ledger::AccountId;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     Correction, CorrectionRequest, LineName, Locator, OrderName, Purchase, RefundRequest, Terms,
 };
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Op, WalletAdjustment};
+use kassa_protocols::ids::Module;
 use serde_json::{Value, json};
 
 /// Method, path and body. The laboratory's ids need no escaping.
@@ -64,6 +66,12 @@ pub(super) fn request(op: &V1Op) -> (&'static str, String, Option<Value>) {
         }
     };
     (method, format!("/v1/{path}"), Some(body).filter(|body| !body.is_null()))
+}
+
+/// The route of one item or customer, or the list with several ids.
+pub(super) fn lookup_path(module: Module, ids: &[AccountId]) -> String {
+    let list = if module == Module::Stock { "items" } else { "customers" };
+    if let [id] = ids { format!("/v1/{list}/{id}") } else { format!("/v1/{list}?id={}", ids.join("&id=")) }
 }
 
 fn correction(order: &str, asked: &CorrectionRequest) -> (&'static str, String, Value) {

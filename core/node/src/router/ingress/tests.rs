@@ -11,7 +11,7 @@ fn take_actions(ingress: &mut Ingress) -> Vec<Action> {
 #[test]
 fn a_late_refusal_does_not_end_a_call_that_was_stamped_anew() {
     let mut ingress = Ingress::new(1, Timing::default());
-    let map = Locator { shards: 1, order_batch: &|_| None };
+    let map = Locator { shards: 1, level: Level::HIGHEST, order_batch: &|_| None };
     let request = Request::new(Op::SubtractStock { item: "i".into(), units: 1 }, OpId(1));
     let typed = Typed::of(&request.op, request.key, 1);
     ingress.begin(Time(0), ClientId(1), (request, typed), Time(9), &map);

@@ -5,6 +5,7 @@ use crate::problem::Problem;
 use crate::v1::containers::{Ids, List, Object, Pairs};
 use crate::v1::currencies::IsoCurrency;
 use crate::v1::fields::{Amount, Count, Delta, Id, Location, Note, Price, bad_body};
+use kassa_books::shapes::Decimal;
 use kassa_contract::currency::CURRENCIES_MAX;
 use kassa_contract::items::LOCATIONS_MAX;
 use kassa_contract::ledger::AccountId;
@@ -26,7 +27,7 @@ with_row! {
     }
     level 3 {
         /// Up to 16 prices, by codes of ISO 4217. The object replaces all of the item's prices in named currencies.
-        #[schema(value_type = Option<BTreeMap<String, String>>, examples(json!({"EUR": "7.25"})))]
+        #[schema(value_type = Option<BTreeMap<String, Decimal>>, inline, examples(json!({"EUR": "7.25"})))]
         prices: Option<Pairs<IsoCurrency, Amount, CURRENCIES_MAX>>,
         /// `false` refuses new purchases and checkouts, while holds and shipments go on. A new item is for sale.
         for_sale: Option<bool>,

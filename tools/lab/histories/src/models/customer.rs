@@ -7,6 +7,7 @@ use crate::shop::{Record, Shop};
 use crate::v1::effects::Effect;
 use crate::v1::{is_of_stock, order_of, wallet_currency};
 use kassa_contract::currency::Currency;
+use kassa_contract::ledger::Account;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Purchase, PurchaseLine, Ref, Terms};
 use kassa_contract::request::{Outcome, Refusal};
@@ -120,9 +121,7 @@ impl User {
             (Some(V1Answer::Order(shown)), _) => {
                 order.is_some_and(|it| it.is_shown_by(shown) && it.refusal(op).is_none())
             }
-            (Some(V1Answer::Account(account)), _) => {
-                account.balance.value() == self.credit.to_units() && account.balances == self.balances
-            }
+            (Some(V1Answer::Account(account)), _) => self.is_shown_by(account),
             (Some(_), _) => true,
             (None, Some(placed)) => match (placed.refusal(op), op) {
                 (Some(expected), _) => is_told(&expected, record),
@@ -145,6 +144,10 @@ impl User {
                 _ => order_of(op).is_none() || is_told(&Declined::OrderNotFound, record),
             },
         }
+    }
+
+    pub(super) fn is_shown_by(&self, shown: &Account) -> bool {
+        shown.balance.value() == self.credit.to_units() && shown.balances == self.balances
     }
 
     /// Whether a purchase under a new id may get the refusal in `record`.

@@ -11,7 +11,7 @@ use crate::shop::Shop;
 use crate::v1::effects::{Effect, Timed};
 use crate::v1::{Place, stock_adjustment, units_at, units_shown};
 use kassa_contract::currency::Currency;
-use kassa_contract::ledger::Account;
+use kassa_contract::ledger::{Account, Balance};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     Correction, CorrectionRequest, Order, OrderState, Purchase, Ref, RefundRequest, Returned,
@@ -179,6 +179,11 @@ impl Item {
             (_, Some(Declined::LocationNotFound(..))) => !self.has_location(location),
             _ => false,
         }
+    }
+
+    pub(super) fn is_looked_up_as(&self, seen: &Seen<'_>, shown: &Account) -> bool {
+        let is_shown = |own| matches!(shown.balance, Balance::Item { price, .. } if price == own);
+        self.is_shown_by(seen, shown) && self.price_in(seen, None).is_none_or(is_shown)
     }
 
     fn is_shown_by(&self, seen: &Seen<'_>, shown: &Account) -> bool {

@@ -151,9 +151,11 @@ impl Shop {
         first.v1().into_iter().chain(others.filter_map(Record::v1).filter(is_repeat))
     }
 
-    /// When clients sent their first request that needs this cluster level.
+    /// When clients sent their first request that needs this cluster level. A lookup works at every level.
     pub(crate) fn level_began_us(&self, level: Level) -> Option<u64> {
-        self.history.iter().find(|record| record.op.level() >= level).map(|record| record.call_us)
+        let needs_level =
+            |record: &&Record| record.op.level() >= level && !matches!(record.op, Op::Lookup(..));
+        self.history.iter().find(needs_level).map(|record| record.call_us)
     }
 
     /// The units that a purchase needs at `place`, beyond those of the hold that it replaces.

@@ -4,6 +4,7 @@
 //! original request.
 
 use super::{Workload, some_of};
+use crate::lookups::UNKNOWN_ID;
 use crate::shop::{ItemInfo, Record};
 use crate::v1::effects::{self, Effect};
 use crate::v1::order_of;
@@ -11,9 +12,11 @@ use kassa_contract::money::Money;
 use kassa_contract::orders::{
     LineName, Locator, OrderName, Purchase, PurchaseLine, Ref, RefundRequest, Returned, Terms,
 };
-use kassa_contract::request::{ItemId, Op, UserId};
+use kassa_contract::request::{ItemId, Op, UserId, batch_index};
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Op, WalletAdjustment};
 use kassa_protocols::collect::CollectTree;
+use kassa_protocols::ids::Module;
+use rand::seq::SliceRandom;
 use rand::{Rng, RngExt};
 use smol_str::{SmolStr, format_smolstr};
 use std::collections::BTreeSet;
@@ -93,6 +96,21 @@ impl Workload {
                 recent.clone().nth(rng.random_range(0..8))?.clone()
             }
         })
+    }
+
+    /// A lookup of one to four items or customers, of which one may be unknown. A batch of test data may overwrite its accounts
+    /// at any time, so those are left out.
+    pub(super) fn lookup(&self, rng: &mut impl Rng) -> Op {
+        let (module, known): (_, Vec<_>) = if rng.random_ratio(3, 4) {
+            (Module::Stock, self.shop.items.iter().map(|item| &item.id.0).collect())
+        } else {
+            (Module::Payment, self.shop.users.iter().map(|user| &user.0).collect())
+        };
+        let mut ids: Vec<_> = known.into_iter().filter(|id| batch_index(id).is_none()).cloned().collect();
+        ids.push(UNKNOWN_ID.into());
+        ids.shuffle(rng);
+        ids.truncate(rng.random_range(1..=4));
+        Op::Lookup(module, ids.into())
     }
 
     pub(super) fn units(&self, times: u64) -> Money {

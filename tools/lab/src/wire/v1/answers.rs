@@ -29,6 +29,18 @@ pub fn outcome(status: u16, body: &str) -> Option<Outcome> {
     Some(Outcome::Done(answer.into()))
 }
 
+/// The accounts in the answer to a lookup. `None` if the contract has no such answer.
+pub fn accounts(status: u16, body: &str) -> Option<Vec<Account>> {
+    let body: Value = serde_json::from_str(body).ok()?;
+    match body.get("data") {
+        _ if status != 200 => {
+            matches!(body["code"].as_str()?, "item_not_found" | "user_not_found").then(Vec::new)
+        }
+        Some(list) => each(list, account),
+        None => Some(vec![account(&body)?]),
+    }
+}
+
 fn refusal(problem: &Value) -> Option<Refusal> {
     let detail = problem["detail"].as_str()?;
     let words = || detail.split([' ', ':']);

@@ -58,6 +58,14 @@ def pass_on(held: queue.SimpleQueue[tuple[float, bytes]], sink: socket.socket) -
         sink.shutdown(socket.SHUT_RDWR)
 
 
+def start_relays() -> Network:
+    network = Network()
+    for pod in range(PODS):
+        listener = socket.create_server(("127.0.0.1", PORT + 300 + pod))
+        threading.Thread(target=network.relay, args=(listener, PORT + 200 + pod), daemon=True).start()
+    return network
+
+
 def start_pods(ends: contextlib.ExitStack, kassa: str, leaders: str) -> None:
     folder = Path(ends.enter_context(tempfile.TemporaryDirectory()))
     peers = ",".join(f"{pod}=127.0.0.1:{PORT + 300 + pod}" for pod in range(PODS))
@@ -82,10 +90,7 @@ def median_ms(kassa: str) -> float:
 def main() -> None:
     if len(sys.argv) != 2:
         raise SystemExit(__doc__)
-    kassa, network = sys.argv[1], Network()
-    for pod in range(PODS):
-        listener = socket.create_server(("127.0.0.1", PORT + 300 + pod))
-        threading.Thread(target=network.relay, args=(listener, PORT + 200 + pod), daemon=True).start()
+    kassa, network = sys.argv[1], start_relays()
     for leaders in ("gathered", "spread"):
         with contextlib.ExitStack() as ends:
             network.one_way_s = 0

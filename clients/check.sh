@@ -36,7 +36,7 @@ biome check --error-on-warnings clients tests/clients tests/hosts benches/client
 npm --prefix clients/typescript run --silent build
 ruff check clients "${python_tests[@]}"
 ruff format --check clients "${python_tests[@]}"
-mypy --strict --python-version 3.10 clients/generator clients/python/src
+mypy --strict --python-version 3.10 clients/generator clients/python/src benches/clients
 
 pip install --quiet --no-build-isolation --no-deps --force-reinstall clients/python
 pytest --quiet -p no:cacheprovider tests/clients/test_python*.py

@@ -109,6 +109,14 @@ describe("a payment", () => {
     }
   });
 
+  test("that charges a paid order again is to be refunded, and no other stray is kept beside another payment", async () => {
+    const { order } = await sell();
+    const second = await authorize(order, { capture_method: "automatic" });
+    assert.match(await textOf(second), /has succeeded, the customer has paid twice: refund this payment at Stripe/);
+    const unknown = await authorize(order, { metadata: { kassa_order: "A".repeat(order.ref.length) } });
+    assert.match(await textOf(unknown), /gets the goods, and no other payment pays for them, capture/);
+  });
+
   test("that does not fit its order is a new matter when it is disputed", async () => {
     const payment = await authorize((await hold()).order, { capture_method: "automatic" });
     const before = (await cards.settle(payment)).matters[0]!;
@@ -412,7 +420,7 @@ describe("a refund in kassa", () => {
       amount: 500,
       metadata: { kassa_refund: "lost" },
     });
-    assert.match(await textOf(payment), /cancel or return those with "amount": "0"/);
+    assert.match(await textOf(payment), /cancel or return those with an "amount" of their value less/);
     await refund(order, "again", { amount: "5", settled: true, reference: lost.id });
     assert.deepEqual(await settle(payment), ["parcel_open 5"]);
     await refund(order, "unit", { ...ONE_UNIT, amount: "0" }).then(ship);
@@ -455,13 +463,37 @@ describe("a withdrawal", () => {
     assert.deepEqual((await settle(payment)).sort(), ["refund_owed 1", "refund_owed 2.5"]);
   });
 
-  test("lists an order that is still to be packed, until its units are cancelled", async () => {
+  test("in the dashboard that fails before it is recorded is not repaid by an older one", async () => {
+    const { payment } = await sellAndShip();
+    await refundInDashboard(payment, 200);
+    await failRefund(await refundInDashboard(payment, 200));
+    assert.deepEqual(await settle(payment), ["refund_owed 2"]);
+    assert.match(await textOf(payment), /less what the customer has got in another way/);
+  });
+
+  test("that covers only a part of the units returned for 0 lists the rest, also while voided or after it fails", async () => {
+    const { order, payment } = await sellAndShip();
+    const byHand = await refundInDashboard(payment, 100);
+    await settle(payment);
+    const { refunds } = await refund(order, "return", { lines: [{ line: 0, quantity: 2 }], amount: "0" });
+    assert.deepEqual(await settle(payment), ["units_owed 9"]);
+    await voidRefund(order, refunds[0]!.id);
+    assert.deepEqual(await settle(payment), ["units_owed 9", "withdrawal_unrecorded 1"]);
+    await failRefund(byHand);
+    assert.deepEqual(await settle(payment), ["refund_owed 1", "units_owed 9"]);
+    await refund(order, "rest", { amount: "9", to: "wallet" });
+    assert.deepEqual(await settle(payment), ["refund_owed 1"]);
+  });
+
+  test("lists an order that is still to be packed, until its units are cancelled and the wallet has its part", async () => {
     for (const withdraw of [chargeBack, refundInDashboard]) {
-      const { order, payment } = await sell();
+      const { order, payment, customer } = await sell();
       await withdraw(payment, 800);
       assert.deepEqual(await settle(payment), ["parcel_open 8"]);
       await refund(order, "cancel", { unshipped: true, amount: "0" });
-      assert.deepEqual(await settle(payment), []);
+      assert.deepEqual(await settle(payment), ["units_owed 2"]);
+      await refund(order, "rest", { amount: "2" });
+      assert.deepEqual([await settle(payment), await balanceOf(customer)], [[], "5"]);
     }
   });
 

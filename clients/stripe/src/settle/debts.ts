@@ -1,4 +1,4 @@
-// Finds what the shop may owe a customer: refunds that have not reached the card, and units for which a dispute no longer pays.
+// Finds what the shop may owe a customer: refunds that have not reached the card, and units that a withdrawal does not pay for.
 // Only a person can decide how to repay.
 
 import type { Refund } from "kassa-client/exact";
@@ -8,8 +8,9 @@ import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
 import { type Matter, matterIn, matterOfOrder } from "./matters.js";
+import { mismatchesOf } from "./mismatches.js";
 import { blockOf, lostBlocks } from "./refunds.js";
-import { disputesOf } from "./withdrawals.js";
+import { disputesOf, withdrawalsOf } from "./withdrawals.js";
 
 /** A refund that has not reached the card. */
 interface Debt {
@@ -21,6 +22,8 @@ interface Debt {
   /** The refund at Stripe. A blocked record has none. */
   failed?: Stripe.Refund;
 }
+
+const LESS_REPAID = "less what the customer has got in another way";
 
 /** A record's amounts before any void. */
 const asMade = (record: Refund): { amount: string; tax: string } => record.voided ?? record;
@@ -82,12 +85,13 @@ function matchRepayments(books: Books, debts: Debt[]): { open: Debt[]; spare: Re
 
 /** Whether a settled record stands for a refund at Stripe, or a dispute, that came before the debt's refund. */
 function isOlderMoney(books: Books, { reference }: Refund, debt: Debt): boolean {
-  if (reference === null || !debt.record) return false;
+  if (reference === null) return false;
   const records = books.order.refunds;
-  if (records.indexOf(books.recordsOf(reference)[0]!) < records.indexOf(debt.record)) return true;
+  if (debt.record && records.indexOf(books.recordsOf(reference)[0]!) < records.indexOf(debt.record)) return true;
   // A record may be blocked because it repeats older money that the order lacked. A record that was sent is a refund of its own.
   const created = books.refunds.find(({ id }) => id === reference)?.created;
-  return debt.failed !== undefined && created !== undefined && created < debt.failed.created;
+  // Stripe counts whole seconds, and nobody repays a refund in the second in which it was made.
+  return debt.failed !== undefined && created !== undefined && created <= debt.failed.created;
 }
 
 function causeOf({ id, failure_reason }: Stripe.Refund): string {
@@ -95,7 +99,7 @@ function causeOf({ id, failure_reason }: Stripe.Refund): string {
 }
 
 /** A dispute gives the customer the same money. Each change of that reopens a dismissed matter. */
-function disputeCaution(books: Books, { failed }: Debt): { caution: string; circumstances: number } {
+function disputeCaution(books: Books, failed?: Stripe.Refund): { caution: string; circumstances: number } {
   const disputed = sum(disputesOf(books).map(({ amount }) => amount));
   const isComing = books.disputes.length === 0 && failed?.failure_reason === "charge_for_pending_refund_disputed";
   const caution = disputed > 0 || isComing ? "Repay disputed money only if the dispute is won. " : "";
@@ -103,8 +107,8 @@ function disputeCaution(books: Books, { failed }: Debt): { caution: string; circ
 }
 
 function unpaid(books: Books, debt: Debt, { id, amount, tax, external_amount, wallet_amount }: Refund): Matter {
-  const { caution, circumstances } = disputeCaution(books, debt);
-  const again = `refund ${amount} with a tax of ${tax} again, less what the customer has got in another way`;
+  const { caution, circumstances } = disputeCaution(books, debt.failed);
+  const again = `refund ${amount} with a tax of ${tax} again, without lines, ${LESS_REPAID}`;
   const steps =
     wallet_amount === "0"
       ? `Void the refund. Then ${again}.`
@@ -119,23 +123,23 @@ function unpaid(books: Books, debt: Debt, { id, amount, tax, external_amount, wa
 }
 
 function owed(books: Books, debt: Debt): Matter {
-  const { caution, circumstances } = disputeCaution(books, debt);
+  const { caution, circumstances } = disputeCaution(books, debt.failed);
   const tax = debt.record?.voided ? ` with a tax of ${debt.record.voided.tax}` : "";
   return matterIn(books, debt.amount, {
     kind: "refund_owed",
     about: debt.about,
     problem: `Refund ${quote(debt.about)} has not reached the card, and no longer counts in the order. ${debt.cause}`,
-    nextStep: `${caution}If the customer has not got the money in another way, refund ${books.format(debt.amount)}${tax}, without lines. Otherwise dismiss this matter.`,
+    nextStep: `${caution}Refund ${books.format(debt.amount)}${tax}, without lines, ${LESS_REPAID}. If that leaves less or nothing to refund, dismiss this matter afterwards.`,
     circumstances,
   });
 }
 
 /**
- * Units that came back for less than their value, because a dispute had paid for them or was about to.
+ * Units that came back for less than their value, because a withdrawal seemed to pay for them.
  * `spare` are the records without lines that repay no debt.
  */
 function* unitsOwed(books: Books, debts: Debt[], spare: Refund[]): Generator<Matter> {
-  const { lines, refunds: records, currency } = books.order;
+  const { lines, refunds: records, currency, total, refunded } = books.order;
   const returned = sum(disputesOf(books).map((dispute) => dispute.returned));
   const shortfallOf = (record: Refund) => {
     const values = record.lines.map(({ line, quantity }) => {
@@ -148,26 +152,43 @@ function* unitsOwed(books: Books, debts: Debt[], spare: Refund[]): Generator<Mat
     return shortfall >= values.length * coinOf(currency) ? shortfall : 0;
   };
   const first = records.findIndex((record) => shortfallOf(record) > 0);
-  if (returned === 0 || first < 0) return;
-  const paid = spare.filter((record) => record.reference !== null || records.indexOf(record) > first);
+  if (first < 0) return;
+  const paid = spare.filter((record) => isSettled(record) || records.indexOf(record) > first);
   const unpaidValue = sum(records.map(shortfallOf)) - sum(paid.map((it) => books.toStripe(asMade(it).amount)));
-  const amount = Math.floor(Math.min(returned, unpaidValue));
+  // Without a settled record or a dispute, a lower amount is the shop's own decision.
+  const limit = records.some(isSettled) ? books.toStripe(total) - books.toStripe(refunded) : returned;
+  const amount = Math.floor(Math.min(limit, unpaidValue - unrecorded(books, debts)));
   if (amount < coinOf(currency)) return;
   yield matterIn(books, amount, {
     kind: "units_owed",
     problem:
-      "A dispute or an inquiry has ended without this money, and units of the order were cancelled or returned for less than their value.",
-    nextStep: `Refund ${books.format(amount)}, without lines. If the customer is owed nothing, dismiss this matter.`,
+      "Units of the order were cancelled or returned for less than their value, and no dispute or settled refund covers this rest.",
+    nextStep: `Refund ${books.format(amount)}, without lines, ${LESS_REPAID} or is not owed. If that leaves less or nothing to refund, dismiss this matter afterwards.`,
   });
 }
 
+/** A voided record shows a settled amount of 0, but keeps its reference. */
+const isSettled = ({ reference, settled_amount }: Refund): boolean => reference !== null || settled_amount !== "0";
+
+/** Money that the order lacks, although the customer has got it or it is listed as owed. */
+function unrecorded(books: Books, debts: Debt[]): number {
+  const amounts = [
+    ...withdrawalsOf(books).map(({ id, amount }) => amount - books.settledFor(id)),
+    ...mismatchesOf(books).map(({ paid, recorded }) => paid - recorded),
+    ...debts.filter(({ record }) => !record).map(({ amount }) => amount),
+  ];
+  return sum(amounts.filter((amount) => amount > 0));
+}
+
 function* lostDebts(books: Books): Generator<Matter> {
+  const { caution, circumstances } = disputeCaution(books);
   for (const { key, amount = "0", cause } of lostBlocks(books)) {
     yield matterOfOrder(books.order, books.payment.id, amount, {
       kind: "refund_owed",
       about: key,
       problem: `A refund of ${amount} was not sent to the card, and the order has lost it, as in a restore. ${cause}`,
-      nextStep: "If the customer has not got the money in another way, refund it again. Then dismiss this matter.",
+      nextStep: `${caution}Refund it again, ${LESS_REPAID}. Then dismiss this matter.`,
+      circumstances,
     });
   }
 }

@@ -7,6 +7,10 @@ import { type Books, isAutomatic, sum } from "./books.js";
 import { type Matter, matterIn } from "./matters.js";
 import { withdrawalsOf } from "./withdrawals.js";
 
+/** kassa's default would pay the units again, and a plain 0 would keep what the withdrawal has not covered. */
+export const REST_OF_VALUE =
+  'an "amount" of their value less what this money has paid for them ("0" if it covers them)';
+
 export function* goodsMatters(books: Books): Generator<Matter> {
   const { fulfilment, refunds: records, refunded, total } = books.order;
   // After a restore, staff record our own lost refunds as settled, and the units of those may be committed again.
@@ -16,7 +20,7 @@ export function* goodsMatters(books: Books): Generator<Matter> {
     yield matterIn(books, withdrawn, {
       kind: "parcel_open",
       problem: `A dispute or a refund at Stripe has taken ${books.format(withdrawn)} back, and the order is still among the parcels to pack.`,
-      nextStep: 'Cancel the units that this money was for, with "amount": "0". Ship the others.',
+      nextStep: `Cancel the units that this money was for, with ${REST_OF_VALUE}. Ship the others.`,
     });
   }
   // Once everything is refunded, so is exactly the order's tax.
@@ -26,7 +30,7 @@ export function* goodsMatters(books: Books): Generator<Matter> {
       kind: "tax_unknown",
       about: id,
       problem: `The order has several rates of tax. The settled refund ${quote(id)} is recorded with their average, a tax of ${tax}.`,
-      nextStep: `Void that refund, and record it again as settled, with the reference ${reference} and its lines or its tax. If the average is right, dismiss this matter.`,
+      nextStep: `Void that refund, and record it again as settled, with the amount ${amount}, the reference ${reference}, and its lines or its tax. If the average is right, dismiss this matter.`,
     });
   }
 }

@@ -4,6 +4,7 @@ import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
 import { isLeftToStaff } from "./corrections.js";
+import { REST_OF_VALUE } from "./goods.js";
 import { type Matter, matterIn } from "./matters.js";
 import { withdrawalsOf } from "./withdrawals.js";
 
@@ -28,7 +29,7 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
     yield matterIn(books, Math.abs(charged - due), {
       kind: "charge_mismatch",
       problem: `The card was charged ${books.format(charged)}, but its part of the order is ${books.format(due)}.`,
-      nextStep: "Collect, pay back or write off the difference, and dismiss this matter.",
+      nextStep: "Collect, pay back or write off the difference, unless that is done. Then dismiss this matter.",
     });
   }
   for (const { label, refunds, paid, recorded } of mismatchesOf(books)) {
@@ -39,7 +40,7 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
       nextStep:
         "Void any refund that misstates or repeats this money. Then record what the card got as a settled refund, " +
         "with Stripe's id (re_…) as its reference. " +
-        'If it was for units, cancel or return those with "amount": "0": the default pays again. ' +
+        `If it was for units, cancel or return those with ${REST_OF_VALUE}: the default pays again. ` +
         "Until the order has all that the card got, no further refund of it is paid.",
     });
   }
@@ -50,7 +51,8 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
       kind: "refund_mismatch",
       about: id,
       problem: `The settled refund ${quote(id)} names no refund or dispute of this payment, so its money may be recorded twice.`,
-      nextStep: "If the money left through Stripe, void this refund. If it left in another way, dismiss this matter.",
+      nextStep:
+        "If the money left through this payment, void this refund. If it left in another way, dismiss this matter.",
     });
   }
   yield* unrecordedWithdrawals(books);
@@ -73,7 +75,7 @@ function* unrecordedWithdrawals(books: Books): Generator<Matter> {
         problem: `${id} has taken ${books.format(missing)} more than the order records.`,
         nextStep: isLeftToStaff(books, id)
           ? `Staff have voided its record. Record the amount as a settled refund, with the reference ${id}.`
-          : "The order has no room for it. Void any refund that has not reached the card. Otherwise book the amount elsewhere, and dismiss this matter.",
+          : "The order has no room for it. Void any of its refunds that is listed as refund_unpaid. If there is none, book the amount elsewhere, and dismiss this matter.",
       });
     }
   }

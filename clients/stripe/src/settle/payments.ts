@@ -150,7 +150,8 @@ function* unchargedMatters(order: Order, payment: string): Generator<Matter> {
     yield matterOfOrder(order, payment, fromStripeAmount(owed, order.currency), {
       kind: "card_not_charged",
       problem: "The card could not be charged, and the customer has got goods or store credit from this order.",
-      nextStep: "Collect the amount, unless that is done, or write it off with a refund. Then dismiss this matter.",
+      nextStep:
+        "Collect the amount, unless that is done, or write it off with a refund to the card, which pays nothing. Then dismiss this matter.",
     });
   }
   for (const { id, external_amount, unshipped } of order.refunds) {
@@ -160,7 +161,7 @@ function* unchargedMatters(order: Order, payment: string): Generator<Matter> {
       about: id,
       problem: `No card gets refund ${quote(id)}, because the card was never charged.`,
       nextStep:
-        "If the order's amount was collected in another way, repay this refund there. Then dismiss this matter.",
+        "If the order's amount was collected in another way, repay this refund there, unless that is done or the refund is a write-off. Then dismiss this matter.",
     });
   }
 }

@@ -49,7 +49,7 @@ export async function strayPayment(
     kind: "charge_mismatch",
     problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${whyStray(payment, order)}.${disputed}`,
     nextStep: disputed
-      ? "Answer the dispute at Stripe, and refund nothing meanwhile. kassa cannot record a loss here: book it elsewhere, and dismiss this matter."
+      ? "Answer the dispute at Stripe, and refund nothing meanwhile. If it is lost, book the loss outside kassa, repay any rest that the customer is owed, and only then dismiss this matter."
       : stepForStray(payment, order),
     circumstances: [isCharged, order?.state, disputes.map(withheldBy)],
   });
@@ -61,7 +61,10 @@ function stepForStray({ id, status, currency }: Stripe.PaymentIntent, order: Ord
     return `If the amount is right, capture the order with the reference ${id}. Otherwise refund the payment at Stripe.`;
   }
   const [keep, undo] = status === "succeeded" ? ["", "refund"] : ["capture the payment at Stripe and ", "cancel"];
-  return `If the customer gets the goods, ${keep}dismiss this matter: no refund in kassa will reach this card. Otherwise ${undo} the payment at Stripe.`;
+  const step = `If the customer gets the goods, and no other payment pays for them, ${keep}dismiss this matter: no refund in kassa will reach this card. Otherwise ${undo} the payment at Stripe.`;
+  if (!order) return `If another cluster has the order, dismiss this matter and do no more. ${step}`;
+  if (order.reference === null || order.reference === id) return step;
+  return `If ${quote(order.reference)} has succeeded, the customer has paid twice: ${undo} this payment at Stripe, and nothing in kassa. If not: ${step}`;
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {
@@ -91,7 +94,8 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
     problem: `The order is paid in kassa, but its payment is not found, so its refunds wait. ${why}`,
     nextStep:
       "First check the worker's key and the payment's metadata, and restart the worker: the waiting refunds may then be paid. " +
-      "Before you pay a refund by hand, void it and record it again as settled, so that it is never sent. " +
+      "Pay a refund by hand only if this matter stays and Stripe has not paid that refund. " +
+      "Before you do, void it and record it again as settled, so that it is never sent. " +
       "If such orders are not paid through Stripe, narrow KASSA_STRIPE_ORDERS.",
     circumstances: refunded,
   });

@@ -94,8 +94,8 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
     problem: `The order is paid in kassa, but its payment is not found, so its refunds wait. ${why}`,
     nextStep:
       "First check the worker's key and the payment's metadata, and restart the worker: the waiting refunds may then be paid. " +
-      "Pay a refund by hand only if this matter stays and Stripe has not paid that refund. " +
-      "Before you do, void it and record it again as settled, so that it is never sent. " +
+      "Pay nothing by hand unless this matter stays and Stripe has not paid that money. " +
+      "Before you pay a refund by hand, void it and record it again as settled, so that it is never sent. " +
       "If such orders are not paid through Stripe, narrow KASSA_STRIPE_ORDERS.",
     circumstances: refunded,
   });

@@ -481,8 +481,20 @@ describe("a withdrawal", () => {
     assert.deepEqual(await settle(payment), ["units_owed 9", "withdrawal_unrecorded 1"]);
     await failRefund(byHand);
     assert.deepEqual(await settle(payment), ["refund_owed 1", "units_owed 9"]);
+    assert.equal((await textOf(payment)).match(/debts add up to 10\b/g)?.length, 2);
     await refund(order, "rest", { amount: "9", to: "wallet" });
     assert.deepEqual(await settle(payment), ["refund_owed 1"]);
+  });
+
+  test("that is recorded again with only some of its lines still covers the others", async () => {
+    const fee = (sku: string, unit_price: string) => ({ sku, quantity: 1, unit_price, stock: false });
+    const { order, payment } = await sell({ lines: [fee("a", "3"), fee("b", "2"), fee("c", "5")], ship: false });
+    const byHand = await refundInDashboard(payment, 500);
+    await settle(payment);
+    const { refunds } = await refund(order, "b", { lines: [{ line: 1, quantity: 1 }], amount: "0" });
+    await voidRefund(order, refunds[0]!.id);
+    await refund(order, "a", { lines: [{ line: 0, quantity: 1 }], amount: "5", settled: true, reference: byHand.id });
+    assert.deepEqual(await settle(payment), []);
   });
 
   test("lists an order that is still to be packed, until its units are cancelled and the wallet has its part", async () => {

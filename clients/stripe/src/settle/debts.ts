@@ -24,6 +24,7 @@ interface Debt {
 }
 
 const LESS_REPAID = "less what the customer has got in another way";
+const DISMISS_IF_LESS = "If that leaves less or nothing to refund, dismiss this matter afterwards.";
 
 /** A record's amounts before any void. */
 const asMade = (record: Refund): { amount: string; tax: string } => record.voided ?? record;
@@ -31,9 +32,13 @@ const asMade = (record: Refund): { amount: string; tax: string } => record.voide
 export function* debtMatters(books: Books): Generator<Matter> {
   const debts = debtsOf(books);
   const { open, spare } = matchRepayments(books, debts);
-  for (const debt of open)
-    yield debt.record && !debt.record.voided ? unpaid(books, debt, debt.record) : owed(books, debt);
-  yield* unitsOwed(books, debts, spare);
+  const stillCounts = (debt: Debt) => debt.record !== undefined && !debt.record.voided;
+  const forRefunds = sum(open.filter((debt) => !stillCounts(debt)).map(({ amount }) => amount));
+  const forUnits = owedForUnits(books, debts, spare);
+  // A refund of a part of one debt would count toward the other, so staff pay both at once.
+  const jointStep = forRefunds > 0 && forUnits > 0 ? stepForAllDebts(books, forRefunds + forUnits) : undefined;
+  for (const debt of open) yield stillCounts(debt) ? unpaid(books, debt, debt.record!) : owed(books, debt, jointStep);
+  if (forUnits > 0) yield unitsOwed(books, forUnits, jointStep);
   yield* lostDebts(books);
   yield* pendingRefunds(books);
 }
@@ -122,49 +127,70 @@ function unpaid(books: Books, debt: Debt, { id, amount, tax, external_amount, wa
   });
 }
 
-function owed(books: Books, debt: Debt): Matter {
+function stepForAllDebts(books: Books, amount: number): string {
+  return (
+    `The order's debts add up to ${books.format(amount)}, which allows for every refund and dispute that the order shows. ` +
+    "Refund that sum once, without lines, less only what the customer has got outside the order. Then dismiss the matters that remain."
+  );
+}
+
+function owed(books: Books, debt: Debt, jointStep?: string): Matter {
   const { caution, circumstances } = disputeCaution(books, debt.failed);
   const tax = debt.record?.voided ? ` with a tax of ${debt.record.voided.tax}` : "";
+  const step = `Refund ${books.format(debt.amount)}${tax}, without lines, ${LESS_REPAID}. ${DISMISS_IF_LESS}`;
   return matterIn(books, debt.amount, {
     kind: "refund_owed",
     about: debt.about,
     problem: `Refund ${quote(debt.about)} has not reached the card, and no longer counts in the order. ${debt.cause}`,
-    nextStep: `${caution}Refund ${books.format(debt.amount)}${tax}, without lines, ${LESS_REPAID}. If that leaves less or nothing to refund, dismiss this matter afterwards.`,
+    nextStep: caution + (jointStep ?? step),
     circumstances,
   });
 }
 
-/**
- * Units that came back for less than their value, because a withdrawal seemed to pay for them.
- * `spare` are the records without lines that repay no debt.
- */
-function* unitsOwed(books: Books, debts: Debt[], spare: Refund[]): Generator<Matter> {
-  const { lines, refunds: records, currency, total, refunded } = books.order;
-  const returned = sum(disputesOf(books).map((dispute) => dispute.returned));
-  const shortfallOf = (record: Refund) => {
-    const values = record.lines.map(({ line, quantity }) => {
-      return (books.toStripe(lines[line]!.total) * quantity) / lines[line]!.quantity;
-    });
-    // A debt is listed by itself.
-    const counted = debts.some((debt) => debt.record === record) ? asMade(record) : record;
-    const shortfall = sum(values) - books.toStripe(counted.amount);
-    // kassa rounds each line's share.
-    return shortfall >= values.length * coinOf(currency) ? shortfall : 0;
-  };
-  const first = records.findIndex((record) => shortfallOf(record) > 0);
-  if (first < 0) return;
-  const paid = spare.filter((record) => isSettled(record) || records.indexOf(record) > first);
-  const unpaidValue = sum(records.map(shortfallOf)) - sum(paid.map((it) => books.toStripe(asMade(it).amount)));
-  // Without a settled record or a dispute, a lower amount is the shop's own decision.
-  const limit = records.some(isSettled) ? books.toStripe(total) - books.toStripe(refunded) : returned;
-  const amount = Math.floor(Math.min(limit, unpaidValue - unrecorded(books, debts)));
-  if (amount < coinOf(currency)) return;
-  yield matterIn(books, amount, {
+function unitsOwed(books: Books, amount: number, jointStep?: string): Matter {
+  return matterIn(books, amount, {
     kind: "units_owed",
     problem:
       "Units of the order were cancelled or returned for less than their value, and no dispute or settled refund covers this rest.",
-    nextStep: `Refund ${books.format(amount)}, without lines, ${LESS_REPAID} or is not owed. If that leaves less or nothing to refund, dismiss this matter afterwards.`,
+    nextStep:
+      jointStep ?? `Refund ${books.format(amount)}, without lines, ${LESS_REPAID} or is not owed. ${DISMISS_IF_LESS}`,
   });
+}
+
+/**
+ * What is owed for units that came back for less than their value, because a withdrawal seemed to pay for them.
+ * `spare` are the records without lines that repay no debt.
+ */
+function owedForUnits(books: Books, debts: Debt[], spare: Refund[]): number {
+  const { lines, refunds: records, currency, total, refunded } = books.order;
+  const returned = sum(disputesOf(books).map((dispute) => dispute.returned));
+  const unitsValue = (record: Refund) =>
+    sum(
+      record.lines.map(({ line, quantity }) => (books.toStripe(lines[line]!.total) * quantity) / lines[line]!.quantity),
+    );
+  const shortfallOf = (record: Refund) => {
+    // A debt is listed by itself.
+    const counted = debts.some((debt) => debt.record === record) ? asMade(record) : record;
+    const shortfall = unitsValue(record) - books.toStripe(counted.amount);
+    // kassa rounds each line's share.
+    return shortfall >= record.lines.length * coinOf(currency) ? shortfall : 0;
+  };
+  const first = records.findIndex((record) => shortfallOf(record) > 0);
+  if (first < 0) return 0;
+  const paid = [
+    ...spare
+      .filter((it) => isSettled(it) || records.indexOf(it) > first)
+      .map((it) => books.toStripe(asMade(it).amount)),
+    // A settled record may name only some of the units that it has paid for.
+    ...records
+      .filter((it) => isSettled(it) && it.lines.length > 0)
+      .map((it) => Math.max(0, books.toStripe(it.amount) - unitsValue(it))),
+  ];
+  const unpaidValue = sum(records.map(shortfallOf)) - sum(paid);
+  // Without a settled record or a dispute, a lower amount is the shop's own decision.
+  const limit = records.some(isSettled) ? books.toStripe(total) - books.toStripe(refunded) : returned;
+  const amount = Math.floor(Math.min(limit, unpaidValue - unrecorded(books, debts)));
+  return amount < coinOf(currency) ? 0 : amount;
 }
 
 /** A voided record shows a settled amount of 0, but keeps its reference. */

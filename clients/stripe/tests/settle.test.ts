@@ -481,7 +481,7 @@ describe("a withdrawal", () => {
     assert.deepEqual(await settle(payment), ["units_owed 9", "withdrawal_unrecorded 1"]);
     await failRefund(byHand);
     assert.deepEqual(await settle(payment), ["refund_owed 1", "units_owed 9"]);
-    assert.equal((await textOf(payment)).match(/debts add up to 10\b/g)?.length, 2);
+    assert.equal((await textOf(payment)).match(/several debts, whose amounts may overlap/g)?.length, 2);
     await refund(order, "rest", { amount: "9", to: "wallet" });
     assert.deepEqual(await settle(payment), ["refund_owed 1"]);
   });
@@ -495,6 +495,8 @@ describe("a withdrawal", () => {
     await voidRefund(order, refunds[0]!.id);
     await refund(order, "a", { lines: [{ line: 0, quantity: 1 }], amount: "5", settled: true, reference: byHand.id });
     assert.deepEqual(await settle(payment), []);
+    await failRefund(byHand);
+    assert.deepEqual(await settle(payment), ["refund_owed 5"]);
   });
 
   test("lists an order that is still to be packed, until its units are cancelled and the wallet has its part", async () => {

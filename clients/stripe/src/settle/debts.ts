@@ -25,6 +25,10 @@ interface Debt {
 
 const LESS_REPAID = "less what the customer has got in another way";
 const DISMISS_IF_LESS = "If that leaves less or nothing to refund, dismiss this matter afterwards.";
+const STEP_FOR_SEVERAL =
+  "The order has several debts, whose amounts may overlap. First end its matters of other kinds. " +
+  "Then add up all that the customer should get back for this order. Deduct the order's `refunded`, and what the customer has got outside the order. " +
+  "Refund the rest once, without lines, and with its tax. Then dismiss the order's refund_owed and units_owed.";
 
 /** A record's amounts before any void. */
 const asMade = (record: Refund): { amount: string; tax: string } => record.voided ?? record;
@@ -32,14 +36,16 @@ const asMade = (record: Refund): { amount: string; tax: string } => record.voide
 export function* debtMatters(books: Books): Generator<Matter> {
   const debts = debtsOf(books);
   const { open, spare } = matchRepayments(books, debts);
-  const stillCounts = (debt: Debt) => debt.record !== undefined && !debt.record.voided;
-  const forRefunds = sum(open.filter((debt) => !stillCounts(debt)).map(({ amount }) => amount));
-  const forUnits = owedForUnits(books, debts, spare);
-  // A refund of a part of one debt would count toward the other, so staff pay both at once.
-  const jointStep = forRefunds > 0 && forUnits > 0 ? stepForAllDebts(books, forRefunds + forUnits) : undefined;
-  for (const debt of open) yield stillCounts(debt) ? unpaid(books, debt, debt.record!) : owed(books, debt, jointStep);
-  if (forUnits > 0) yield unitsOwed(books, forUnits, jointStep);
-  yield* lostDebts(books);
+  const owing: Matter[] = [];
+  for (const debt of open) {
+    if (debt.record && !debt.record.voided) yield unpaid(books, debt, debt.record);
+    else owing.push(owed(books, debt));
+  }
+  owing.push(...unitsOwed(books, owedForUnits(books, debts, spare)), ...lostDebts(books));
+  // Amounts do not say which debt they repay, so several debts may overlap, and a part of one may pass for another.
+  const next_step =
+    disputeCaution(books, open.find(({ failed }) => isForDispute(failed))?.failed).caution + STEP_FOR_SEVERAL;
+  yield* owing.length > 1 ? owing.map((matter) => ({ ...matter, next_step })) : owing;
   yield* pendingRefunds(books);
 }
 
@@ -103,10 +109,12 @@ function causeOf({ id, failure_reason }: Stripe.Refund): string {
   return `${id} has failed at Stripe: ${quote(failure_reason ?? "unknown")}.`;
 }
 
+const isForDispute = (failed?: Stripe.Refund) => failed?.failure_reason === "charge_for_pending_refund_disputed";
+
 /** A dispute gives the customer the same money. Each change of that reopens a dismissed matter. */
 function disputeCaution(books: Books, failed?: Stripe.Refund): { caution: string; circumstances: number } {
   const disputed = sum(disputesOf(books).map(({ amount }) => amount));
-  const isComing = books.disputes.length === 0 && failed?.failure_reason === "charge_for_pending_refund_disputed";
+  const isComing = books.disputes.length === 0 && isForDispute(failed);
   const caution = disputed > 0 || isComing ? "Repay disputed money only if the dispute is won. " : "";
   return { caution, circumstances: disputed };
 }
@@ -127,14 +135,7 @@ function unpaid(books: Books, debt: Debt, { id, amount, tax, external_amount, wa
   });
 }
 
-function stepForAllDebts(books: Books, amount: number): string {
-  return (
-    `The order's debts add up to ${books.format(amount)}, which allows for every refund and dispute that the order shows. ` +
-    "Refund that sum once, without lines, less only what the customer has got outside the order. Then dismiss the matters that remain."
-  );
-}
-
-function owed(books: Books, debt: Debt, jointStep?: string): Matter {
+function owed(books: Books, debt: Debt): Matter {
   const { caution, circumstances } = disputeCaution(books, debt.failed);
   const tax = debt.record?.voided ? ` with a tax of ${debt.record.voided.tax}` : "";
   const step = `Refund ${books.format(debt.amount)}${tax}, without lines, ${LESS_REPAID}. ${DISMISS_IF_LESS}`;
@@ -142,18 +143,18 @@ function owed(books: Books, debt: Debt, jointStep?: string): Matter {
     kind: "refund_owed",
     about: debt.about,
     problem: `Refund ${quote(debt.about)} has not reached the card, and no longer counts in the order. ${debt.cause}`,
-    nextStep: caution + (jointStep ?? step),
+    nextStep: caution + step,
     circumstances,
   });
 }
 
-function unitsOwed(books: Books, amount: number, jointStep?: string): Matter {
-  return matterIn(books, amount, {
+function* unitsOwed(books: Books, amount: number): Generator<Matter> {
+  if (amount === 0) return;
+  yield matterIn(books, amount, {
     kind: "units_owed",
     problem:
       "Units of the order were cancelled or returned for less than their value, and no dispute or settled refund covers this rest.",
-    nextStep:
-      jointStep ?? `Refund ${books.format(amount)}, without lines, ${LESS_REPAID} or is not owed. ${DISMISS_IF_LESS}`,
+    nextStep: `Refund ${books.format(amount)}, without lines, ${LESS_REPAID} or is not owed. ${DISMISS_IF_LESS}`,
   });
 }
 
@@ -168,10 +169,11 @@ function owedForUnits(books: Books, debts: Debt[], spare: Refund[]): number {
     sum(
       record.lines.map(({ line, quantity }) => (books.toStripe(lines[line]!.total) * quantity) / lines[line]!.quantity),
     );
+  // A debt is listed by itself, so it counts here as if it was paid.
+  const amountOf = (record: Refund) =>
+    books.toStripe((debts.some((debt) => debt.record === record) ? asMade(record) : record).amount);
   const shortfallOf = (record: Refund) => {
-    // A debt is listed by itself.
-    const counted = debts.some((debt) => debt.record === record) ? asMade(record) : record;
-    const shortfall = unitsValue(record) - books.toStripe(counted.amount);
+    const shortfall = unitsValue(record) - amountOf(record);
     // kassa rounds each line's share.
     return shortfall >= record.lines.length * coinOf(currency) ? shortfall : 0;
   };
@@ -184,7 +186,7 @@ function owedForUnits(books: Books, debts: Debt[], spare: Refund[]): number {
     // A settled record may name only some of the units that it has paid for.
     ...records
       .filter((it) => isSettled(it) && it.lines.length > 0)
-      .map((it) => Math.max(0, books.toStripe(it.amount) - unitsValue(it))),
+      .map((it) => Math.max(0, amountOf(it) - unitsValue(it))),
   ];
   const unpaidValue = sum(records.map(shortfallOf)) - sum(paid);
   // Without a settled record or a dispute, a lower amount is the shop's own decision.

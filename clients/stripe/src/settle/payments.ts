@@ -151,7 +151,8 @@ function* unchargedMatters(order: Order, payment: string): Generator<Matter> {
       kind: "card_not_charged",
       problem: "The card could not be charged, and the customer has got goods or store credit from this order.",
       nextStep:
-        "Collect the amount, unless that is done, or write it off with a refund to the card, which pays nothing. Then dismiss this matter.",
+        "Collect the amount, unless that is done, or write it off with a refund to the card, which pays nothing. Then dismiss this matter. " +
+        "Whoever voids a shipment of this order later must pay back what was collected for it: no matter will say so.",
     });
   }
   for (const { id, external_amount, unshipped } of order.refunds) {

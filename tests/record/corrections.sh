@@ -26,5 +26,5 @@ correct_orders() {
 read_corrections() {
   local path
   for path in items/LAMP customers/kim/entries 'orders?sku=LAMP&fulfilment=open'; do v1_again 200 GET "$path"; done
-  v1_again 200 GET "orders?order=oldest&cursor=$(v1 200 GET 'orders?order=oldest&limit=1' | jq -r .cursor)"
+  v1_again 200 GET "orders?order=oldest&limit=3&cursor=$(v1 200 GET 'orders?order=oldest&limit=1' | jq -r .cursor)"
 }

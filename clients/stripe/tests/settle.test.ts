@@ -117,6 +117,12 @@ describe("a payment", () => {
     assert.match(await textOf(unknown), /gets the goods, and no other payment pays for them, capture/);
   });
 
+  test("that does not fit its order stays listed while its refund waits at Stripe", async () => {
+    const payment = await authorize((await hold()).order, { capture_method: "automatic" });
+    await failRefund(await refundInDashboard(payment, 800), "pending", "insufficient_funds");
+    assert.deepEqual(await settle(payment), ["refund_pending 8"]);
+  });
+
   test("that does not fit its order is a new matter when it is disputed", async () => {
     const payment = await authorize((await hold()).order, { capture_method: "automatic" });
     const before = (await cards.settle(payment)).matters[0]!;
@@ -484,6 +490,7 @@ describe("a withdrawal", () => {
     assert.equal((await textOf(payment)).match(/several debts, whose amounts may overlap/g)?.length, 2);
     await refund(order, "rest", { amount: "9", to: "wallet" });
     assert.deepEqual(await settle(payment), ["refund_owed 1"]);
+    assert.match(await textOf(payment), /may have several debts/, "the 9 may have been meant for either debt");
   });
 
   test("that is recorded again with only some of its lines still covers the others", async () => {

@@ -7,7 +7,7 @@ import { coinOf } from "../currencies.js";
 import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
-import { type Matter, matterIn, matterOfOrder } from "./matters.js";
+import { type Finding, type Matter, matterIn, matterOfOrder } from "./matters.js";
 import { mismatchesOf } from "./mismatches.js";
 import { blockOf, lostBlocks } from "./refunds.js";
 import { disputesOf, withdrawalsOf } from "./withdrawals.js";
@@ -26,7 +26,7 @@ interface Debt {
 const LESS_REPAID = "less what the customer has got in another way";
 const DISMISS_IF_LESS = "If that leaves less or nothing to refund, dismiss this matter afterwards.";
 const STEP_FOR_SEVERAL =
-  "The order has several debts, whose amounts may overlap. First end its matters of other kinds. " +
+  "The order may have several debts, whose amounts may overlap. First end its matters of other kinds. " +
   "Then add up all that the customer should get back for this order. Deduct the order's `refunded`, and what the customer has got outside the order. " +
   "Refund the rest once, without lines, and with its tax. Then dismiss the order's refund_owed and units_owed.";
 
@@ -45,7 +45,8 @@ export function* debtMatters(books: Books): Generator<Matter> {
   // Amounts do not say which debt they repay, so several debts may overlap, and a part of one may pass for another.
   const next_step =
     disputeCaution(books, open.find(({ failed }) => isForDispute(failed))?.failed).caution + STEP_FOR_SEVERAL;
-  yield* owing.length > 1 ? owing.map((matter) => ({ ...matter, next_step })) : owing;
+  const mayHideUnits = open.length > 0 && owedForUnits(books, debts, spare.filter(isSettled)) > 0;
+  yield* owing.length > 1 || mayHideUnits ? owing.map((matter) => ({ ...matter, next_step })) : owing;
   yield* pendingRefunds(books);
 }
 
@@ -222,14 +223,16 @@ function* lostDebts(books: Books): Generator<Matter> {
 }
 
 function* pendingRefunds(books: Books): Generator<Matter> {
-  for (const { id, amount, status, pending_reason } of books.refunds) {
-    // Other pending refunds end by themselves.
-    if (status !== "requires_action" && !(status === "pending" && pending_reason === "insufficient_funds")) continue;
-    yield matterIn(books, amount, {
-      kind: "refund_pending",
-      about: id,
-      problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which asks for an action"}.`,
-      nextStep: "See to that in Stripe's dashboard. Repay nothing by hand, because Stripe may still pay this refund.",
-    });
-  }
+  for (const refund of books.refunds.filter(waitsForStaff)) yield matterIn(books, refund.amount, refundPending(refund));
 }
+
+/** Other pending refunds end by themselves. */
+export const waitsForStaff = ({ status, pending_reason }: Stripe.Refund): boolean =>
+  status === "requires_action" || (status === "pending" && pending_reason === "insufficient_funds");
+
+export const refundPending = ({ id, status }: Stripe.Refund): Finding => ({
+  kind: "refund_pending",
+  about: id,
+  problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which asks for an action"}.`,
+  nextStep: "See to that in Stripe's dashboard. Repay nothing by hand, because Stripe may still pay this refund.",
+});

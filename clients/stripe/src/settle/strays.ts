@@ -6,6 +6,7 @@ import { fromStripeAmount, isSupported } from "../currencies.js";
 import { findPayment, hasFailed } from "../stripe.js";
 import { quote } from "../text.js";
 import { isOurs, listDisputes, listRefunds, type Systems, sum } from "./books.js";
+import { refundPending, waitsForStaff } from "./debts.js";
 import { type Matter, matterAt, matterOfOrder } from "./matters.js";
 import type { Settlement } from "./payments.js";
 import { withheldBy } from "./withdrawals.js";
@@ -35,17 +36,18 @@ export async function strayPayment(
   const disputes = isCharged ? (await listDisputes(stripe, payment.id)).filter((it) => withheldBy(it) > 0) : [];
   // A customer can dispute money that was already refunded.
   const atStake = Math.max(kept, sum(disputes.map(({ amount }) => amount)));
-  if (atStake <= 0) return { outcome: "canceled", matters: [] };
-
   const currency = payment.currency.toUpperCase();
-  const place = {
+  const placeOf = (amount: number) => ({
     order: { ref: payment.metadata.kassa_order!, customer: order?.customer ?? null, id: order?.id ?? null },
     payment: payment.id,
-    amount: isSupported(currency) ? fromStripeAmount(atStake, currency) : null,
+    amount: isSupported(currency) ? fromStripeAmount(amount, currency) : null,
     currency,
-  };
+  });
+  const pending = refunds.filter(waitsForStaff).map((it) => matterAt(placeOf(it.amount), refundPending(it)));
+  if (atStake <= 0) return { outcome: "canceled", matters: pending };
+
   const disputed = disputes.map(({ id, status }) => ` Dispute ${id} has taken money back, and is ${status}.`).join("");
-  const matter = matterAt(place, {
+  const matter = matterAt(placeOf(atStake), {
     kind: "charge_mismatch",
     problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${whyStray(payment, order)}.${disputed}`,
     nextStep: disputed
@@ -53,7 +55,7 @@ export async function strayPayment(
       : stepForStray(payment, order),
     circumstances: [isCharged, order?.state, disputes.map(withheldBy)],
   });
-  return { outcome: "needs_staff", matters: [matter] };
+  return { outcome: "needs_staff", matters: [matter, ...pending] };
 }
 
 function stepForStray({ id, status, currency }: Stripe.PaymentIntent, order: Order | undefined): string {

@@ -72,6 +72,11 @@ def wait_until(what: str, holds: Callable[[], bool]) -> None:
         time.sleep(0.2)
 
 
+def leads_all_shards(port_of_pod_0: int) -> bool:
+    status, text = ask(port_of_pod_0, "GET", "/status")
+    return status == 200 and all(shard["leader"] == 0 for shard in json.loads(text)["shards"])
+
+
 @dataclass
 class Bench:
     kassa: str
@@ -138,24 +143,22 @@ class Bench:
             self.compare("2 ms between pods", lookups=lookups, find=find)
 
     def hung_leader(self) -> None:
-        """Pod 1 also takes purchases, so the followers have entries that only a new leader can choose."""
-        with self.shop(self.kassa) as cluster:
-            healthy = cluster.port + 1
-            load = at_once(self.wrk("item", 16, healthy), self.wrk("purchase", 8, healthy))
+        """Pod 1 also takes purchases, so the followers have entries that only a new leader can choose.
 
-            def leads() -> bool:
-                status, text = ask(cluster.port + 100, "GET", "/status")
-                return status == 200 and all(shard["leader"] == 0 for shard in json.loads(text)["shards"])
+        Each round has a new cluster, because pods wait longer for a leader that has come back from an earlier hang.
+        """
 
-            def while_hanging() -> list[Figures]:
-                wait_until("pod 0 leads", leads)
+        def while_hanging() -> list[Figures]:
+            with self.shop(self.kassa) as cluster:
+                healthy = cluster.port + 1
+                wait_until("pod 0 leads", lambda: leads_all_shards(cluster.port + 100))
                 threading.Timer(0.5, os.kill, (cluster.pid(0), signal.SIGSTOP)).start()
                 try:
-                    return load()
+                    return at_once(self.wrk("item", 16, healthy), self.wrk("purchase", 8, healthy))()
                 finally:
                     os.kill(cluster.pid(0), signal.SIGCONT)
 
-            self.compare("the leader hangs", lookups_beside_purchases=while_hanging)
+        self.compare("the leader hangs", lookups_beside_purchases=while_hanging)
 
     def memory(self) -> None:
         with self.shop(self.kassa) as cluster:
@@ -169,7 +172,7 @@ class Bench:
             def load() -> Figures:
                 report = json.loads(cluster.run("bench", *flags, port=-100))
                 times = report["latency_ms"]
-                return Figures(report["committed_per_second"], report["errors_total"], times["p50"], times["p99"])
+                return Figures(report["committed_per_second"], report["errors_total"], times["p50"], times["p99"], times["max"])
 
             return load
 
@@ -181,7 +184,8 @@ class Bench:
         with self.shop(self.kassa) as cluster, tempfile.TemporaryDirectory() as folder:
             archive = subprocess.check_output(["git", "archive", RELEASE, "clients"], cwd=project)
             subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-            subprocess.run(["npm", "ci", "--silent"], cwd=f"{folder}/clients/typescript", check=True)
+            for step in (["ci"], ["run", "build"]):
+                subprocess.run(["npm", "--silent", *step], cwd=f"{folder}/clients/typescript", check=True)
             arguments = [f"http://127.0.0.1:{cluster.port - 100}", self.seconds]
             node = ["node", HERE / "clients/purchases.mjs", *arguments]
             self.compare(

@@ -68,6 +68,12 @@ impl Stock {
         if self.have_reserved(command.confirmed(), &is_shown) {
             return Effect::Changes;
         }
+        // A delivery confirms its whole transaction, also for the items that the delivery does not name.
+        if let Command::Deliver { deliveries, .. } = command
+            && deliveries.iter().any(|it| self.have_reserved(it.confirm.as_slice(), &is_shown))
+        {
+            return Effect::Changes;
+        }
         self.effect_on_available(command, &is_shown)
     }
 

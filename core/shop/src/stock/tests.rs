@@ -5,6 +5,7 @@
 use super::*;
 use crate::machine::{Effect, Saved, Sharded};
 use kassa_contract::ledger::LedgerTime;
+use kassa_contract::orders::OrderName;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
 use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
@@ -234,6 +235,19 @@ proptest! {
             prop_assert_eq!(&replica.stock.query(&mut replica.state, &query), &before, "after {:?}", command);
         }
     }
+}
+
+#[test]
+fn a_lookup_waits_for_a_delivery_that_confirms_its_item_without_naming_it() {
+    let (replica, query) = (with_one_reserved(), Query::Lookup([ITEMS[0].into()].into()));
+    let effect_of = |confirm| {
+        let order = OrderName { customer: "ann".into(), id: "1".into() };
+        let cause = Move { order, version: 2, kind: ledger::MoveKind::Sell };
+        let delivery =
+            delivery::Delivery { number: DeliveryNo::default(), confirm, cause, lines: Vec::new() };
+        replica.stock.effect(&Command::Deliver { payment: ShardNo(0), deliveries: vec![delivery] }, &query)
+    };
+    assert_eq!([Some(txn(0, 1, 1)), None].map(effect_of), [Effect::Changes, Effect::Nothing]);
 }
 
 /// A replica with two units in stock, one of which `txn(0, 1, 1)` has reserved.

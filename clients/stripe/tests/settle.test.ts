@@ -117,6 +117,14 @@ describe("a payment", () => {
     assert.match(await textOf(unknown), /gets the goods, and no other payment pays for them, capture/);
   });
 
+  test("that does not fit its order is a new matter when its refund fails", async () => {
+    const payment = await authorize((await hold()).order, { capture_method: "automatic" });
+    assert.ok(cards.dismiss((await cards.settle(payment)).matters[0]!.id));
+    await failRefund(await refundInDashboard(payment, 800));
+    await settle(payment);
+    assert.match(cards.matters().find((it) => it.payment === payment)!.problem, /Refund \S+ has failed/);
+  });
+
   test("that does not fit its order stays listed while its refund waits at Stripe", async () => {
     const payment = await authorize((await hold()).order, { capture_method: "automatic" });
     await failRefund(await refundInDashboard(payment, 800), "pending", "insufficient_funds");

@@ -47,13 +47,18 @@ export async function strayPayment(
   if (atStake <= 0) return { outcome: "canceled", matters: pending };
 
   const disputed = disputes.map(({ id, status }) => ` Dispute ${id} has taken money back, and is ${status}.`).join("");
+  const failed = refunds
+    .filter(hasFailed)
+    .map(({ id }) => id)
+    .sort();
+  const unpaid = failed.map((id) => ` Refund ${id} has failed: the customer may still be owed its amount.`).join("");
   const matter = matterAt(placeOf(atStake), {
     kind: "charge_mismatch",
-    problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${whyStray(payment, order)}.${disputed}`,
+    problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${whyStray(payment, order)}.${disputed}${unpaid}`,
     nextStep: disputed
       ? "Answer the dispute at Stripe, and refund nothing meanwhile. If it is lost, book the loss outside kassa, repay any rest that the customer is owed, and only then dismiss this matter."
       : stepForStray(payment, order),
-    circumstances: [isCharged, order?.state, disputes.map(withheldBy)],
+    circumstances: [isCharged, order?.state, disputes.map(withheldBy), failed],
   });
   return { outcome: "needs_staff", matters: [matter, ...pending] };
 }

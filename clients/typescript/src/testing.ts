@@ -1,4 +1,4 @@
-// A real cluster for a shop's own tests. Only this file needs Node.
+// A real cluster for a shop's own tests. Only this file and binary.ts need Node.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -6,6 +6,7 @@ import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
+import { findBinary } from "./binary.js";
 import { Kassa } from "./client.js";
 import { pause } from "./waiting.js";
 
@@ -16,7 +17,7 @@ const POLL_MS = 50;
 export interface StartOptions {
   /** The default is 1. With 3, the cluster goes on when one pod is killed. */
   pods?: number;
-  /** The default is the variable `KASSA_BIN`, or else `kassa` on the PATH. */
+  /** The default is the variable `KASSA_BIN`, or else `kassa` on the PATH, or else in `node_modules/.bin`. */
   binary?: string;
 }
 
@@ -36,13 +37,12 @@ export interface Cluster {
 export async function startKassa(options: StartOptions = {}): Promise<Cluster> {
   // A bare number or path would otherwise give the defaults.
   const bare: Record<string, object> = { number: { pods: options }, string: { binary: options } };
-  const { pods = 1, binary = process.env.KASSA_BIN || "kassa" }: StartOptions = bare[typeof options] ?? options;
+  const { pods = 1, binary = findBinary() }: StartOptions = bare[typeof options] ?? options;
   // In a session of its own, `kassa up` can clean up after this whole process group is killed.
   const child = spawn(binary, ["up", "--pods", String(pods), ...FLAGS], { detached: true });
   await once(child, "spawn").catch((cause) => {
-    throw new Error(`cannot run ${binary} (${cause.code}): put kassa on the PATH, or its path into KASSA_BIN`, {
-      cause,
-    });
+    const advice = "install the npm package with kassa's binary, put kassa on the PATH, or its path into KASSA_BIN";
+    throw new Error(`cannot run ${binary} (${cause.code}): ${advice}`, { cause });
   });
   const [ended, log] = [once(child, "exit"), text(child.stderr)];
   async function stop() {

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import httpx
 
+from ._binary import find_binary
 from ._client import Kassa
 
 _FLAGS = ("--free-ports", "--temporary", "--json", "--until-stdin-closes")
@@ -53,9 +54,9 @@ def start_kassa(*, pods: int = 1, binary: str | Path | None = None) -> Iterator[
 
     Args:
         pods: With 3, the cluster goes on when one pod is killed.
-        binary: The default is the variable `KASSA_BIN`, or else `kassa` on the PATH.
+        binary: The default is the variable `KASSA_BIN`, or else `kassa` on the PATH, or else that of the wheel `kassa`.
     """
-    binary = binary or os.environ.get("KASSA_BIN") or "kassa"
+    binary = binary or find_binary()
     command = [binary, "up", "--pods", str(pods), *_FLAGS]
     # A proxy from the environment could not reach this machine's loopback.
     with tempfile.TemporaryFile() as log, httpx.Client(trust_env=False) as http:
@@ -65,7 +66,7 @@ def start_kassa(*, pods: int = 1, binary: str | Path | None = None) -> Iterator[
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, start_new_session=True
             )
         except OSError as error:
-            advice = "put kassa on the PATH, or its path into KASSA_BIN"
+            advice = "install the wheel with kassa's binary, put kassa on the PATH, or its path into KASSA_BIN"
             raise RuntimeError(f"cannot run {binary} ({error.strerror}): {advice}") from error
         with up:
             try:

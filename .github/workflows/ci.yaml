@@ -19,7 +19,8 @@ jobs:
     # `.ci/run` installs Debian's packages. The tests leave killed processes for init to reap, and trace others.
     container:
       image: rust:1.95-bookworm
-      options: --init --cap-add SYS_PTRACE --shm-size 1g
+      # Tests keep their files in shared memory only while 2 GiB of it are free.
+      options: --init --cap-add SYS_PTRACE --shm-size 4g
     steps:
       - uses: actions/checkout@v5
         with:

@@ -13,7 +13,26 @@ env:
   TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
 
 jobs:
+  # A wrong setting shows here, and not after the builds.
+  settings:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    permissions:
+      contents: read
+      packages: read
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: .ci/registry
+        env:
+          IMAGE: ${{ vars.IMAGE }}
+          REGISTRY_USER: ${{ vars.REGISTRY_USER }}
+          REGISTRY_TOKEN: ${{ secrets.REGISTRY_TOKEN }}
+          GH_TOKEN: ${{ github.token }}
+
   build:
+    needs: settings
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -46,8 +65,7 @@ jobs:
     timeout-minutes: 15
     permissions:
       contents: write
-    env:
-      IMAGE: ${{ vars.IMAGE }}
+      packages: write
     steps:
       - uses: actions/checkout@v5
         with:
@@ -55,13 +73,12 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           path: target/artifacts
-      - name: Log in to the image's registry
+      - name: Push the image, and make the release
         run: |
-          : "${IMAGE:?set this variable in the settings of the repository}"
-          docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_TOKEN"
+          image=$(.ci/registry)
+          .ci/publish "$TAG" "$image" target/artifacts/*
         env:
+          IMAGE: ${{ vars.IMAGE }}
           REGISTRY_USER: ${{ vars.REGISTRY_USER }}
           REGISTRY_TOKEN: ${{ secrets.REGISTRY_TOKEN }}
-      - run: .ci/publish "$TAG" "$IMAGE" target/artifacts/*
-        env:
           GH_TOKEN: ${{ github.token }}

@@ -27,7 +27,7 @@ new_project() {
   cp "$files"/*.{tgz,whl} .
 }
 
-install_packages() { block_with 'kassa up' | grep -v 'kassa up' | bash -ex; }
+install_packages() { block_with 'kassa up' | grep -v 'kassa up' | bash -e; }
 
 # A launcher in front of the binary could keep a signal or an exit code to itself.
 start_and_stop() {

@@ -160,3 +160,28 @@ test("a month without sales, with one stuck payment, stays within Stripe's allow
   assert.ok(lists > 31 * 24 && lists < 10_000 / 2, `${lists} lists`);
   assert.ok(tries > 31 && tries < 500 / 3, `${tries} tries`);
 });
+
+test("what a job has missed under another account's key is read again under the right one", async (t) => {
+  const { metadata, variables, catchUp } = startJob(t);
+  const { order, payment } = await hold({ metadata });
+  await catchUp().then(() => ship(order));
+  await catchUp(10);
+  await chargeBack(payment, 200);
+  const later = { id: "evt_foreign", created: Math.floor(Date.now() / 1000) + 3600, type: "x", data: { object: {} } };
+  const { mock } = t.mock.method(stripe.events, "list", () => [later]);
+  await startJob(t, metadata, { ...variables, STRIPE_SECRET_KEY: "sk_test_other" }).catchUp(10);
+  mock.restore();
+  await startJob(t, metadata, variables).catchUp(10);
+  assert.equal((await kassa.getOrderByRef(order.ref)).refunds.length, 1);
+});
+
+test("all orders are checked if a later page of the feed has skipped trimmed events", async (t) => {
+  const { metadata, catchUp } = startJob(t);
+  const { order, payment } = await hold({ metadata });
+  await catchUp();
+  await refund(order, "first", { amount: "3" });
+  const pages = [{ data: [], cursor: "later", has_more: false, truncated: true }];
+  const page = async () => pages.pop() ?? { data: [], cursor: "later", has_more: false, truncated: false };
+  t.mock.method(kassa, "listEvents", () => ({ page }));
+  assert.deepEqual([await catchUp(), await cardRefunds(payment)], [[], [300]]);
+});

@@ -4,6 +4,7 @@
 // Stripe allows 500 reads for each transaction, and at least 10,000 a month (https://docs.stripe.com/rate-limits). So Stripe's events are
 // listed far less often than kassa's, and a payment that cannot be settled waits longer after each try.
 
+import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { isRefused } from "kassa-client/exact";
@@ -51,12 +52,14 @@ export class Reconciler {
   readonly #state: State;
   #saved = "";
 
-  constructor(systems: Systems, { stateDir = "state", reconcileSeconds = 2, stripePollSeconds = 600 }: Settings) {
+  constructor(systems: Systems, settings: Settings) {
+    const { stateDir = "state", reconcileSeconds = 2, stripePollSeconds = 600, stripeKey, stripeUrl } = settings;
     this.#systems = systems;
     this.#file = join(stateDir, "reconciler.json");
     this.#feedWaitMs = reconcileSeconds * 1000;
     this.#stripeWaitMs = stripePollSeconds * 1000;
-    this.#state = loadState(this.#file, JSON.stringify(systems.orders));
+    const scope = JSON.stringify([systems.orders, stripeKey, stripeUrl]);
+    this.#state = loadState(this.#file, createHash("sha256").update(scope).digest("hex"));
     this.agenda = new Agenda(systems, this.#state);
   }
 
@@ -123,7 +126,7 @@ export class Reconciler {
     try {
       const query = { cursor: state.feedCursor, type: [...MONEY_EVENTS, ...MATTER_EVENTS] };
       const page = await this.#systems.kassa.listEvents(query, { signal }).page({ maxRequests: 1 });
-      if (page.truncated && !state.feedCursor) state.sweep = {};
+      if (page.truncated) state.sweep = {};
       const listed = this.agenda.subjectsByOrder();
       for (const { type, data } of page.data) {
         if (!data.order) continue;

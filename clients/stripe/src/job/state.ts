@@ -39,21 +39,21 @@ export interface State {
   stripeReadAtMs?: number;
   /** Present while the job goes through all orders, because events may be missing. */
   sweep?: { cursor?: string };
-  /** The setting that the cursors were read with. */
-  orders?: string;
+  /** A hash of the settings that the cursors were read with. */
+  scope?: string;
   matters: Record<Subject, (ListedMatter & { dismissed?: true })[]>;
 }
 
-/** `orders` is the setting that says which orders to settle. */
-export function loadState(file: string, orders: string): State {
-  const empty: State = { recentStripeEvents: [], unsettled: [], retries: {}, stripeListedAtMs: 0, matters: {}, orders };
+/** `scope` stands for the settings that decide which orders and payments the job sees. */
+export function loadState(file: string, scope: string): State {
+  const empty: State = { recentStripeEvents: [], unsettled: [], retries: {}, stripeListedAtMs: 0, matters: {}, scope };
   if (!existsSync(file)) return empty;
   try {
     const saved: State = JSON.parse(readFileSync(file, "utf8"));
     if (!Array.isArray(saved.unsettled)) throw new Error("it is not the state of kassa-stripe");
-    // The example shop kept no matters, and another setting has skipped orders.
-    const again = saved.orders !== orders && { sweep: {}, recentStripeEvents: [], stripeListedAtMs: 0 };
-    return { ...empty, ...saved, ...again, orders };
+    // The example shop kept no matters, and another setting or key has skipped orders and payments.
+    const again = saved.scope !== scope && { sweep: {}, recentStripeEvents: [], stripeListedAtMs: 0 };
+    return { ...empty, ...saved, ...again, scope };
   } catch (error) {
     throw new SetupError(
       `Cannot read ${file}: ${messageOf(error)}. If the file is damaged, delete it: only dismissals are lost.`,

@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
-"""The nginx of Kubernetes follows pods that come and go: nginx_lookup.py, with nginx 1.27.3 or newer on the PATH.
+"""The nginx of Kubernetes waits for its pods' names, and follows pods that come and go.
 
-It runs k8s/base/nginx-start.sh and nginx.conf, with a name server and pods that are mocks on loopback.
+It needs nginx 1.27.3 or newer on the PATH. It runs k8s/base/nginx-start.sh and nginx.conf, with a name server and pods
+that are mocks on loopback.
 """
 
+import contextlib
 import http.client
 import http.server
 import os
+import signal
 import socket
 import socketserver
 import struct
@@ -19,6 +22,8 @@ from pathlib import Path
 BASE = Path(__file__).resolve().parent.parent / "k8s/base"
 FRONT, PODS, NAMES = 18590, 18591, 18592
 NAME = b"\x0bkassa-ready\x04shop\x03svc\x04test\x00"
+# nginx asks the C library for the names in its configuration. A label of over 63 bytes fails there, and no name server is asked.
+UNKNOWN_NAME = "k" * 64
 # The flags of an answer.
 NOERROR, SERVFAIL = 0x8580, 0x8582
 ready = [0, 1, 2]
@@ -82,25 +87,62 @@ def wait_for_pods(wanted):
         assert time.monotonic() < deadline, f"nginx asks {found}, and not {wanted}"
 
 
-def start(folder):
+def write_conf(folder, first_pod):
     conf = (BASE / "nginx.conf").read_text().replace("0.0.0.0:8080", f"127.0.0.1:{FRONT}").replace("/tmp/", f"{folder}/")
-    for pod in range(3):
-        conf = conf.replace(f"kassa-{pod}:8000", f"{address(pod)}:{PODS}")
+    for pod, host in enumerate([first_pod, address(1), address(2)]):
+        conf = conf.replace(f"kassa-{pod}:8000", f"{host}:{PODS}")
     # Root's nginx would look for a group `nobody`.
     conf = ("user root;\n" if os.geteuid() == 0 else "") + conf
     # Long enough for the list of pods to change during an attempt.
-    (folder / "nginx.conf").write_text(conf.replace("proxy_read_timeout 2s", "proxy_read_timeout 8s"))
+    (folder / "next.conf").write_text(conf.replace("proxy_read_timeout 2s", "proxy_read_timeout 8s"))
+    (folder / "next.conf").replace(folder / "nginx.conf")
+
+
+def start(folder, first_pod):
+    write_conf(folder, first_pod)
     (folder / "resolv.conf").write_text("search shop.svc.test svc.test\nnameserver 127.0.0.1\noptions ndots:5\n")
     script = (BASE / "nginx-start.sh").read_text().replace(":8000", f":{PODS}").replace("resolver $server", f"resolver $server:{NAMES}")
     # The service of all ready pods leads to the last pod.
     script = script.replace("server kassa:", f"server {address(11)}:")
     for place in ["/tmp/", "/config/", "/etc/"]:
         script = script.replace(place, "@")
-    nginx = subprocess.Popen(["sh", "-c", script.replace("@", f"{folder}/")])
-    while socket.socket().connect_ex(("127.0.0.1", FRONT)):
-        assert nginx.poll() is None, "nginx does not start"
+    with (folder / "log").open("w") as log:
+        return subprocess.Popen(["sh", "-c", script.replace("@", f"{folder}/")], stderr=log)
+
+
+def wait_until(condition, nginx, folder):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert nginx.poll() is None, f"nginx has exited: {(folder / 'log').read_text()}"
+        assert time.monotonic() < deadline, f"nginx is stuck: {(folder / 'log').read_text()}"
         time.sleep(0.05)
-    return nginx
+
+
+def listens():
+    with socket.socket() as connection:
+        return connection.connect_ex(("127.0.0.1", FRONT)) == 0
+
+
+@contextlib.contextmanager
+def waiting_for_a_name(folder):
+    """Gives an nginx that has failed twice to look the first pod up."""
+    nginx = start(folder, UNKNOWN_NAME)
+    try:
+        wait_until(lambda: (folder / "log").read_text().count("host not found") >= 2, nginx, folder)
+        yield nginx
+    finally:
+        nginx.terminate()
+        nginx.wait()
+
+
+def check_that_the_wait_ends(folder):
+    with waiting_for_a_name(folder) as nginx:
+        nginx.send_signal(signal.SIGQUIT)
+        assert nginx.wait(60) == 0, "the image's stop signal is not trapped, so a container would ignore it"
+    with waiting_for_a_name(folder) as nginx:
+        write_conf(folder, f"{address(0)} misspelt")
+        assert nginx.wait(60) == 1, "a wrong configuration is no failure"
+        assert "invalid parameter" in (folder / "log").read_text(), "the log does not say what is wrong"
 
 
 def leaves_during_its_request():
@@ -161,10 +203,9 @@ serve(socketserver.UDPServer(("127.0.0.1", NAMES), NameServer))
 for number in range(12):
     serve(http.server.ThreadingHTTPServer((address(number), PODS), Pod))
 with tempfile.TemporaryDirectory() as work:
-    front = start(Path(work))
-    try:
+    check_that_the_wait_ends(Path(work))
+    with waiting_for_a_name(Path(work)) as front:
+        write_conf(Path(work), address(0))
+        wait_until(listens, front, Path(work))
         check()
-    finally:
-        front.terminate()
-        front.wait()
-print("nginx follows the pods, and repeats requests meanwhile")
+print("nginx waits for names, follows the pods, and repeats requests meanwhile")

@@ -17,4 +17,12 @@ resolver_timeout 2s;
 server kassa-ready.$domain:8000 resolve weight=$weight max_fails=1 fail_timeout=1s;
 END
 echo 'server kassa:8000 backup max_fails=0;' >/tmp/any-pod.conf
+
+# nginx exits if a name in its configuration does not resolve, as when a node starts nginx before the cluster's name server.
+# Kubernetes would then wait longer before each restart. A container's first process ignores the signals that it does not trap.
+trap 'exit 0' QUIT TERM
+until said=$(nginx -t -q -e stderr -c /config/nginx.conf 2>&1); do
+  echo "$said" >&2
+  case $said in *'host not found'*) sleep 1 ;; *) exit 1 ;; esac
+done
 exec nginx -e stderr -c /config/nginx.conf

@@ -43,6 +43,11 @@ spec:
           imagePullPolicy: IfNotPresent
           command: [sh, /config/nginx-start.sh]
           ports: [{name: http, containerPort: 8080}]
+          # nginx-start.sh waits for the name server, and the liveness probe must not end that wait.
+          startupProbe:
+            tcpSocket: {port: http}
+            periodSeconds: 1
+            failureThreshold: 600
           # Whether nginx listens, and not whether a pod behind it can answer: it tells clients itself if none can.
           readinessProbe:
             tcpSocket: {port: http}

@@ -9,24 +9,25 @@ end_autoscaler() { kube delete horizontalpodautoscaler kassa --ignore-not-found 
 trap 'end_autoscaler; clean_up' EXIT
 
 wanted() { kube get statefulset kassa --output 'jsonpath={.spec.replicas}'; }
-has_grown() { [ "$(wanted)" -ge 5 ] && settled "$(wanted)"; }
-has_shrunk() { [ "$(wanted)" = 3 ] && settled 3; }
+has_pods() { [ "$(wanted)" = "$1" ] && settled "$1"; }
+
+# The autoscaler's line shows whether metrics are missing, or the load does not cross the target.
+wait_for_pods() {
+  local began=$SECONDS
+  (until_true has_pods "$1") || { kube get horizontalpodautoscaler kassa >&2; exit 1; }
+  echo "$1 pods hold the data after $((SECONDS - began)) s"
+}
 
 clients_begin --orders "${ORDERS:-batch}"
-# The autoscaler's usual periods are minutes. And a pod that asks for a tenth of a processor uses much of that for a few customers.
-kube apply --filename "$(dirname "$0")/../components/hpa/hpa.yaml" >/dev/null
-kube patch horizontalpodautoscaler kassa --type merge --patch '{"spec": {
-  "metrics": [{"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 150}}}],
-  "behavior": {
-  "scaleUp": {"stabilizationWindowSeconds": 75, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 15}]},
-  "scaleDown": {"stabilizationWindowSeconds": 15, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 15}]}}}}' >/dev/null
+hpa=$(dirname "$0")/../components/hpa
+kube apply --filename "$hpa/hpa.yaml" >/dev/null
+kube patch horizontalpodautoscaler kassa --type merge --patch-file "$hpa/trial.yaml" >/dev/null
 
-began=$SECONDS
-until_true has_grown
-echo "$(wanted) pods hold the data after $((SECONDS - began)) s"
+wait_for_pods 5
 clients_end "autoscaler, up" 1000
-began=$SECONDS
 clients_begin --rate 20 --orders live
-until_true has_shrunk
-echo "3 pods hold the data after $((SECONDS - began)) s"
+# These few customers cost as much as a light load of checkouts, so the first target would keep five pods.
+kube patch horizontalpodautoscaler kassa --type json \
+  --patch '[{"op": "replace", "path": "/spec/metrics/0/resource/target/averageValue", "value": "200m"}]' >/dev/null
+wait_for_pods 3
 clients_end "autoscaler, down" 1000

@@ -59,8 +59,8 @@ clients_begin() {
   kube delete pod clients --ignore-not-found --now >/dev/null 2>&1
   local more
   image=$(kube get statefulset kassa --output 'jsonpath={.spec.template.spec.containers[0].image}')
-  # Live orders never run out.
-  [[ " $* " == *' live '* ]] || set -- --count 1000000 "$@"
+  # These kinds of orders never run out.
+  [[ " $* " =~ \ (live|purchases|holds)\  ]] || set -- --count 1000000 "$@"
   [ -z "${RATE:-}" ] || [[ " $* " == *' --rate '* ]] || set -- --rate "$RATE" "$@"
   more=$(printf ', "%s"' "$@")
   kube apply --filename - >/dev/null <<EOF
@@ -80,10 +80,14 @@ spec:
       args: [bench, --json, --overwrite, --url, http://nginx, --clients, "${CLIENTS:-64}", --seconds, "900"$more]
       securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 EOF
-  until_true ready clients
+  until_true clients_have_started
   follow_clients
-  until_true grep 'the load runs' "$work/log"
+  until_true clients_run_or_ended
+  grep -q 'the load runs' "$work/log" || fail "the clients did not begin: $(cat "$work/log")"
 }
+
+clients_have_started() { kube get pod clients --output 'jsonpath={.status.phase}' | grep -E 'Running|Succeeded|Failed'; }
+clients_run_or_ended() { grep 'the load runs' "$work/log" || ! kill -0 "$logs"; }
 
 # Copies the clients' log from its beginning. A drill that interrupts the API server calls it again.
 follow_clients() {

@@ -21,6 +21,7 @@ components:
   - $(realpath --relative-to="$work/monitored" k8s/components/hpa)
   - $(realpath --relative-to="$work/monitored" k8s/components/webhooks)
   - $(realpath --relative-to="$work/monitored" k8s/components/backup)
+  - $(realpath --relative-to="$work/monitored" k8s/components/require-zones)
 namespace: kassa
 images: [{name: kassa, newTag: any}]
 END
@@ -59,6 +60,27 @@ for overlay in k8s/overlays/* "$work/monitored"; do
   jq --exit-status 'all(.kind != "Secret" and .kind != "Job")' "$work/objects.json" >/dev/null ||
     fail "$overlay: an update would replace a Secret, or fail on a Job"
 done
+
+# What the laptop's steps apply beside the overlay.
+customers=k8s/overlays/minikube/customers.yaml
+kubectl patch --local --filename k8s/components/hpa/hpa.yaml --type merge --patch-file k8s/components/hpa/trial.yaml --output yaml >"$work/trial.yaml"
+"$work/python/bin/kubernetes-validate" --strict --kubernetes-version "${releases[0]}" "$customers" "$work/trial.yaml" >"$work/said" 2>&1 ||
+  fail "the objects of the laptop's steps are not valid: $(cat "$work/said")"
+image=$(kubectl kustomize k8s/overlays/minikube | grep --only-matching 'image: kassa:.*' | sort --unique)
+grep --quiet "$image\$" "$customers" || fail "$customers lacks the overlay's $image"
+
+# An overlay's own patches come after its components. So the component is turned on in a copy of the overlay, as a user does it.
+cp -R k8s "$work/k8s"
+sed -i '/require-zones$/s/# //' "$work/k8s/overlays/production/kustomization.yaml"
+zone_rules() {
+  kubectl kustomize "$1" | as_json | jq --raw-output '.[] | .metadata.name as $name | .spec.template.spec.topologySpreadConstraints[]?
+    | select(.topologyKey == "topology.kubernetes.io/zone") | "\($name):\(.whenUnsatisfiable):\(.minDomains // 1)"' | sort | xargs
+}
+rules=$(zone_rules k8s/overlays/production)
+[ "$rules" = 'kassa:ScheduleAnyway:1 nginx:ScheduleAnyway:1' ] || fail "the production overlay has to prefer zones, and has: $rules"
+rules=$(zone_rules "$work/k8s/overlays/production")
+[ "$rules" = 'kassa:DoNotSchedule:3 nginx:DoNotSchedule:2' ] || fail "components/require-zones gives the rules: $rules"
+echo 'zones are preferred by default, and required with the component'
 
 # A kubectl whose cluster has $RUNNING pods, and that prints what it is to apply.
 cat >"$work/kubectl" <<'END'

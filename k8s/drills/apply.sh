@@ -3,7 +3,7 @@
 . "$(dirname "$0")/lib.sh"
 overlay=${1:-$(dirname "$0")/../overlays/minikube}
 ! kube get statefulset kassa >/dev/null 2>&1 ||
-  fail 'there is a cluster already. `kubectl delete namespace kassa` removes it, with its data'
+  fail 'there is a cluster already. "Clean up" in k8s/README.md removes it, with its data'
 
 now_ms() { date +%s%3N; }
 

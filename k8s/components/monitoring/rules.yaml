@@ -100,6 +100,14 @@ spec:
             summary: "{{ $value }} pods wait with an empty volume"
             description: Until a pod is refilled, its shards do not bear the loss of another.
             runbook: docs/troubleshooting.md#kassavolumelost
+        - alert: KassaSecondCluster
+          expr: max by (job) (kassa_foreign_peers{job="kassa"}) > 0
+          for: 30s
+          labels: {severity: critical}
+          annotations:
+            summary: Some pods belong to another cluster
+            description: The two clusters have different orders and stock, and customers may reach either.
+            runbook: docs/troubleshooting.md#kassasecondcluster
         # A new or upgraded cluster needs some time to move its replicas.
         - alert: KassaZoneCritical
           expr: max by (job, zone) (kassa_zone_critical{job="kassa"}) == 1

@@ -7,6 +7,10 @@ resources:
 components:
   # cert-manager issues the certificates. Without this line make the Secret kassa-tls yourself.
   - ../../components/cert-manager
+  # Spreads the pods over zones where the nodes allow it.
+  - ../../components/prefer-zones
+  # Recommended for a new installation in three or more zones: a pod waits for a node in the right zone. Keep it after prefer-zones.
+  # - ../../components/require-zones
   # Metrics, alerts and a dashboard, where the Prometheus operator runs.
   # - ../../components/monitoring
   # Backs up to S3, at most 10 s behind. It needs the Secret kassa-backup.
@@ -20,4 +24,3 @@ images:
     newTag: 0.5.0
 patches:
   - path: kassa.yaml
-  - path: nginx.yaml

@@ -1,0 +1,16 @@
+# The load of the laptop's steps in k8s/README.md, and so not in kustomization.yaml. The pod prints a report when it is deleted.
+apiVersion: v1
+kind: Pod
+metadata: {name: customers, labels: {app.kubernetes.io/name: kassa-customers}}
+spec:
+  restartPolicy: Never
+  automountServiceAccountToken: false
+  securityContext: {runAsNonRoot: true, runAsUser: 10001, seccompProfile: {type: RuntimeDefault}}
+  containers:
+    - name: customers
+      image: kassa:0.5.0
+      imagePullPolicy: IfNotPresent
+      args: [bench, --url, "http://nginx", --orders, purchases, --rate, "200", --seconds, "1800"]
+      # Or it starves while a pod starts, and takes its own wait for that of a request.
+      resources: {requests: {cpu: 300m}}
+      securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -28,8 +28,8 @@ def path(*parts: str) -> str:
     return "/v1/" + "/".join(quote(part, safe="") for part in parts)
 
 
-def ask(port: int, method: str, target: str, body: Json | None = None) -> tuple[int, str]:
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
+def ask(port: int, method: str, target: str, body: Json | None = None, timeout_s: float = 30) -> tuple[int, str]:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)) as connection:
         try:
             connection.request(method, target, None if body is None else json.dumps(body))
             response = connection.getresponse()

@@ -20,7 +20,7 @@ const POLL: Duration = Duration::from_millis(20);
 const SAY_WHY_AFTER: Duration = Duration::from_secs(5);
 
 /// Commands for the user to paste into a shell.
-const TOUR: &str = r#"  curl -sw '\n' -X PUT URL/v1/items/MUG-1 -d '{"prices":{"EUR":"7.25"}}'
+const TOUR: &str = r#"  curl -sw '\n' -X PUT URL/v1/items/MUG-1 -d '{"price":"7.25","prices":{"EUR":"7.25"}}'
   curl -sw '\n' -X PUT URL/v1/items/MUG-1/adjustments/delivery-1 -d '{"delta":10,"reason":"delivery"}'
   O=URL/v1/customers/c-1/orders/1001
   curl -sw '\n' -X PUT $O -d '{"lines":[{"sku":"MUG-1","quantity":2}],"currency":"EUR","ship":true,"payment":"external","hold_seconds":900}'

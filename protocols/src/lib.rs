@@ -28,6 +28,7 @@
 pub mod attendance;
 pub mod breaks;
 pub mod collect;
+mod compat;
 pub mod effects;
 pub mod encoding;
 pub mod eventual;

@@ -1,16 +1,23 @@
-//! The voting members of a shard, and membership changes.
+//! The voting members of a shard, and their quorums.
 //!
 //! Membership is stored in the log, in entries that list all members. A replica uses the last such entry as soon as it
-//! accepts it, even before the entry is chosen. Each change adds or removes one member, so any majority before a change
-//! intersects any majority after it (Ongaro 2014, §4.1). A leader proposes a change only once its own `Lead` entry and
-//! the previous change are chosen.
+//! accepts it, even before the entry is chosen. A candidate or a reader therefore needs answers from a quorum of the
+//! members named by the newest log that it sees.
 //!
-//! A candidate or a reader therefore needs answers from a majority of the members named by the newest log that it sees.
+//! A *quorum* is a majority of the members. A *joint* membership names both the old and the new members of a move, and
+//! its quorum is a majority of the old together with a majority of the new (Ongaro 2014, §4.3).
+//!
+//! Every quorum of a membership intersects every quorum of the next one, and a leader proposes a change only once its
+//! own `Lead` entry and the previous change are chosen. [`Reconfiguration`] chooses each change.
 //!
 //! The desired membership comes from a placement *plan*, and a leader may not know the latest plan. So a membership
 //! records its plan's number, and a leader with an older plan changes nothing. Otherwise this could happen: leader p1
 //! adds p3 and removes p6, and p6 is told to delete its replica. Then p5 leads with the old plan, removes p3, and adds
 //! p6 just as p6 deletes its data.
+
+mod reconfiguration;
+
+pub use reconfiguration::{Presence, Reconfiguration};
 
 use crate::breaks;
 use crate::ids::{Member, PodId};
@@ -21,16 +28,11 @@ pub const REPLICAS_MAX: usize = 7;
 /// One more than the most replicas, because a new member joins before an old one leaves.
 pub const MEMBERS_MAX: usize = REPLICAS_MAX + 1;
 
-/// A member's replication status, as the leader sees it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Presence {
-    /// The member has nearly all of the leader's log.
-    KeepsUp,
-    /// The member is alive, but is far behind or has not reported its position yet.
-    Lags,
-    /// The member has been silent for an election timeout.
-    Away,
-}
+/// A membership is encoded as a list. In a joint one, this impossible member separates the old members from the new.
+const SEPARATOR: Member = Member { pod: PodId(u8::MAX), disk: u32::MAX };
+
+/// A set of members, with one bit for each position in their list.
+type Seats = u8;
 
 /// The voting members of a shard. If there is no leader, they stand for election in this order.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -38,6 +40,9 @@ pub enum Presence {
 pub struct Members {
     count: usize,
     all: [Member; MEMBERS_MAX],
+    /// The members before and after a move. Unless the membership is joint, both sets have all members.
+    old: Seats,
+    new: Seats,
     /// The number of the placement plan that this membership follows. Later plans have higher numbers.
     plan: u32,
 }
@@ -55,13 +60,31 @@ impl Members {
     pub const fn by_plan(self, plan: u32) -> Self {
         Self { plan, ..self }
     }
-
     /// The members on these pods' first disks.
     #[must_use]
     pub fn first(pods: &[PodId]) -> Self {
         Self::of(pods.iter().map(|&pod| pod.into()))
     }
+    /// The joint membership of a move from these members to `new`.
+    ///
+    /// # Panics
+    /// If the two together have more than [`MEMBERS_MAX`] members.
+    #[must_use]
+    pub fn joint_with(&self, new: &Self) -> Self {
+        let [old, new] = [self, new].map(|members| members.iter().collect::<Vec<_>>());
+        Self::from_lists(self.plan, &old, &new).expect("a move has few members")
+    }
 
+    fn from_lists(plan: u32, old: &[Member], new: &[Member]) -> Result<Self, TooMany> {
+        let list: Vec<Member> =
+            old.iter().chain(new.iter().filter(|it| !old.contains(it))).copied().collect();
+        let mut members = Self { count: list.len(), plan, ..Self::default() };
+        members.all.get_mut(..list.len()).ok_or(TooMany(list.len()))?.copy_from_slice(&list);
+        let [old, new] = [old, new].map(|half| members.seats(|member| half.contains(&member)));
+        Ok(Self { old, new, ..members })
+    }
+
+    /// All members, the old and the new.
     pub fn iter(&self) -> impl Iterator<Item = Member> + '_ {
         self.all[..self.count].iter().copied()
     }
@@ -74,25 +97,42 @@ impl Members {
         self.count == 0
     }
     #[must_use]
-    pub const fn majority(&self) -> usize {
-        self.count / 2 + 1
+    pub const fn plan(&self) -> u32 {
+        self.plan
+    }
+    #[must_use]
+    pub const fn is_joint(&self) -> bool {
+        self.old != self.new
+    }
+    /// The members before the move, if this membership is joint. Otherwise all members.
+    #[must_use]
+    pub fn old_half(&self) -> Self {
+        self.only(self.old)
+    }
+    /// The members after the move, if this membership is joint. Otherwise all members.
+    #[must_use]
+    pub fn new_half(&self) -> Self {
+        self.only(self.new)
     }
     #[must_use]
     pub fn contains(&self, member: Member) -> bool {
         self.iter().any(|known| known == member)
     }
-    /// Whether `others` has the same plan number and the same members, in any order.
+    /// Whether the pod is a member with any of its disks.
+    #[must_use]
+    pub fn has_pod(&self, pod: PodId) -> bool {
+        self.iter().any(|known| known.pod == pod)
+    }
+    /// Whether `others` has the same plan number and the same members, in any order. Never true of a joint membership.
     #[must_use]
     pub fn are(&self, others: &Self) -> bool {
         self.plan == others.plan && self.have_same(others)
     }
     fn have_same(&self, others: &Self) -> bool {
-        self.count == others.count && self.iter().all(|member| others.contains(member))
-    }
-    /// Whether the pod is a member with any of its disks.
-    #[must_use]
-    pub fn has_pod(&self, pod: PodId) -> bool {
-        self.iter().any(|known| known.pod == pod)
+        !self.is_joint()
+            && !others.is_joint()
+            && self.count == others.count
+            && self.iter().all(|member| others.contains(member))
     }
 
     #[must_use]
@@ -101,107 +141,59 @@ impl Members {
     }
     #[must_use]
     pub fn without(&self, member: Member) -> Self {
-        Self::of(self.iter().filter(|known| *known != member)).by_plan(self.plan)
+        self.only(self.seats(|known| known != member))
+    }
+    fn only(&self, seats: Seats) -> Self {
+        let kept = (0..).zip(self.iter()).filter(|(seat, _)| seats >> seat & 1 == 1);
+        Self::of(kept.map(|(_, member)| member)).by_plan(self.plan)
     }
 
-    /// Whether the two memberships differ by at most one member, which ensures that their majorities intersect.
+    /// Whether the members for which `counts` returns true are a quorum. `counts` is called once for each member.
+    pub fn is_quorum(&self, counts: impl FnMut(Member) -> bool) -> bool {
+        self.are_quorum(self.seats(counts))
+    }
+
+    /// The highest `position`, or else `floor`, that a quorum has reached. The quorum must have at least `size_min`
+    /// members, or all if there are fewer.
+    pub(crate) fn reached(&self, floor: u64, size_min: usize, position: impl Fn(Member) -> u64) -> u64 {
+        let mut positions = [0; MEMBERS_MAX];
+        positions.iter_mut().zip(self.iter()).for_each(|(slot, member)| *slot = position(member));
+        let positions = &positions[..self.count];
+        let is_reached = |goal: u64| {
+            let seats = seats(positions.iter().map(|position| *position >= goal));
+            self.are_quorum(seats) && seats.count_ones() as usize >= size_min.min(self.count)
+        };
+        positions.iter().fold(floor, |best, &goal| if goal > best && is_reached(goal) { goal } else { best })
+    }
+
+    /// Whether every quorum of these members intersects every quorum of `others`.
     #[must_use]
     pub fn overlap(&self, others: &Self) -> bool {
-        let shared = self.iter().filter(|member| others.contains(*member)).count();
-        self.count + others.count - 2 * shared <= 1 || breaks::is("two-at-once")
-    }
-
-    /// The next membership on the way to `wanted`. `None` if `wanted` is reached, or if no change is safe yet. `me` is
-    /// the leader, which never removes itself.
-    ///
-    /// A member whose disk is lost is removed first, since it can never vote again. Otherwise a new member joins before
-    /// an old one leaves, so that the shard can still survive a failure.
-    ///
-    /// While a member is unreachable, no member is added whose vote would be needed at once. Otherwise this could
-    /// happen: p0 and p1 add p3 while p2 is down, p3 stops before it hears of that, and two of four members are no
-    /// majority.
-    ///
-    /// The exception is the replacement of the unreachable member, since a dead pod could otherwise never be removed.
-    /// Even then the replacement joins first. Otherwise this could happen: p2 is briefly cut off, p0 removes it, and p1
-    /// loses its disk. If a member merely lags, the leader waits for it.
-    #[must_use]
-    pub fn towards(
-        &self,
-        wanted: &Self,
-        me: Member,
-        presence: impl Fn(Member) -> Presence,
-        has_caught_up: impl Fn(Member) -> bool,
-    ) -> Option<Self> {
-        if wanted.plan < self.plan && !breaks::is("old-plan-counts") {
-            return None;
-        }
-        let next = if self.have_same(wanted) {
-            // Record the newer plan number, so that a leader with an older plan cannot change the members.
-            (self.plan < wanted.plan).then_some(*self)
-        } else {
-            self.one_nearer(wanted, me, presence, has_caught_up)
+        let leaves_quorum = |taken: Seats| {
+            let taken = self.only(taken);
+            others.is_quorum(|member| !taken.contains(member))
         };
-        next.map(|next| next.by_plan(wanted.plan))
+        !(0..=self.old | self.new).any(|seats| self.are_quorum(seats) && leaves_quorum(seats))
     }
 
-    /// Adds the successor of a running member that cannot wait for absent members to return, where [`Self::towards`]
-    /// would wait. The successor's vote is needed at once, as that of the leaving member is now.
-    #[must_use]
-    pub fn with_successor(
-        &self,
-        wanted: &Self,
-        me: Member,
-        presence: impl Fn(Member) -> Presence,
-        has_caught_up: impl Fn(Member) -> bool,
-    ) -> Option<Self> {
-        let successor = wanted.iter().find(|&member| !self.has_pod(member.pod) && has_caught_up(member))?;
-        let count =
-            |is: Presence| self.iter().filter(|&member| member != me && presence(member) == is).count();
-        let is_steady = 1 + count(Presence::KeepsUp) >= self.majority() && count(Presence::Lags) == 0;
-        (is_steady && self.count == wanted.count && self.plan <= wanted.plan)
-            .then(|| self.with(successor).by_plan(wanted.plan))
+    fn seats(&self, counts: impl FnMut(Member) -> bool) -> Seats {
+        seats(self.iter().map(counts))
     }
 
-    fn one_nearer(
-        &self,
-        wanted: &Self,
-        me: Member,
-        presence: impl Fn(Member) -> Presence,
-        has_caught_up: impl Fn(Member) -> bool,
-    ) -> Option<Self> {
-        let is_lost = |member: &Member| wanted.iter().any(|it| it.pod == member.pod && it.disk > member.disk);
-        if let Some(lost) = self.iter().find(is_lost) {
-            return (lost != me).then(|| self.without(lost));
+    fn are_quorum(&self, seats: Seats) -> bool {
+        let has_majority = |half: Seats| 2 * (seats & half).count_ones() > half.count_ones();
+        if !self.is_joint() || breaks::is("only-old-members-count") {
+            return has_majority(self.old);
         }
-        if self.count > wanted.count {
-            let leaving = self.iter().filter(|member| !wanted.contains(*member) && *member != me);
-            return Some(self.without(leaving.min_by_key(|member| presence(*member) == Presence::KeepsUp)?));
+        if breaks::is("only-new-members-count") {
+            return has_majority(self.new);
         }
-        let mut missing = wanted.iter().filter(|member| !self.contains(*member));
-        let next = self.with(missing.find(|member| has_caught_up(*member))?);
-        if breaks::is("two-at-once") && wanted.contains(me) {
-            return Some(*wanted);
-        }
-        let keeps_up = |member: &Member| *member == me || presence(*member) == Presence::KeepsUp;
-        let there = self.iter().filter(keeps_up).count();
-        if there == self.count || there >= next.majority() || breaks::is("needed-at-once") {
-            return Some(next);
-        }
-        let other = self.iter().find(|member| !keeps_up(member) && !wanted.contains(*member))?;
-        // With five members, a lost zone takes two at once. They are replaced one after the other.
-        let away = self.iter().filter(|member| *member != me && presence(*member) == Presence::Away).count();
-        let are_all_away = there + away == self.count && there >= self.majority();
-        if there + 1 < self.count && !are_all_away {
-            return None;
-        }
-        match presence(other) {
-            Presence::Away if breaks::is("absent-goes-first") => Some(self.without(other)),
-            Presence::Away => Some(next),
-            Presence::Lags | Presence::KeepsUp => {
-                breaks::is("laggard-goes-first").then(|| self.without(other))
-            }
-        }
+        has_majority(self.old) && has_majority(self.new)
     }
+}
+
+fn seats(are_taken: impl Iterator<Item = bool>) -> Seats {
+    (0..).zip(are_taken).fold(0, |seats, (seat, is_taken)| seats | Seats::from(is_taken) << seat)
 }
 
 /// More members than a shard may have.
@@ -212,27 +204,39 @@ pub struct TooMany(usize);
 impl TryFrom<(u32, Vec<Member>)> for Members {
     type Error = TooMany;
 
-    fn try_from((plan, members): (u32, Vec<Member>)) -> Result<Self, TooMany> {
-        let mut all = [Member::default(); MEMBERS_MAX];
-        all.get_mut(..members.len()).ok_or(TooMany(members.len()))?.copy_from_slice(&members);
-        Ok(Self { count: members.len(), all, plan })
+    fn try_from((plan, list): (u32, Vec<Member>)) -> Result<Self, TooMany> {
+        match list.iter().position(|member| *member == SEPARATOR) {
+            Some(at) => Self::from_lists(plan, &list[..at], &list[at + 1..]),
+            None => Self::from_lists(plan, &list, &list),
+        }
     }
 }
 
 impl From<Members> for (u32, Vec<Member>) {
     fn from(members: Members) -> Self {
-        (members.plan, members.iter().collect())
+        let list = if members.is_joint() {
+            members.old_half().iter().chain([SEPARATOR]).chain(members.new_half().iter()).collect()
+        } else {
+            members.iter().collect()
+        };
+        (members.plan, list)
     }
 }
 
 impl std::fmt::Debug for Members {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.is_joint() {
+            return write!(f, "{:?} → {:?}", self.old_half(), self.new_half());
+        }
         f.debug_set().entries(self.iter().map(|member| member.to_string())).finish()
     }
 }
 
 impl std::fmt::Display for Members {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.is_joint() {
+            return write!(f, "{} → {}", self.old_half(), self.new_half());
+        }
         for (at, member) in self.iter().enumerate() {
             write!(f, "{}{member}", if at == 0 { "" } else { " " })?;
         }
@@ -244,87 +248,12 @@ impl std::fmt::Display for Members {
 mod tests {
     use super::*;
 
-    fn members(pods: &[u8]) -> Members {
+    pub fn members(pods: &[u8]) -> Members {
         Members::of(pods.iter().map(|&pod| PodId(pod).into()))
     }
 
-    /// Each membership on the way from `from` to `wanted`, with the first pod as leader.
-    fn way(from: Members, wanted: Members) -> Vec<String> {
-        let me = from.iter().next().expect("somebody leads");
-        let mut at = from;
-        let mut way = Vec::new();
-        while let Some(next) = at.towards(&wanted, me, |_| Presence::KeepsUp, |_| true) {
-            assert!(next.overlap(&at), "{next:?} after {at:?}");
-            at = next;
-            way.push(at.to_string());
-        }
-        way
-    }
-
-    #[test]
-    fn one_comes_before_another_goes() {
-        assert_eq!(way(members(&[0, 1, 2]), members(&[0, 1, 3])), ["p0 p1 p2 p3", "p0 p1 p3"]);
-        assert_eq!(way(members(&[0, 1, 2]), members(&[0, 1, 2])), [""; 0]);
-        let others = way(members(&[0, 1, 2]), members(&[0, 3, 4]));
-        assert_eq!(others, ["p0 p1 p2 p3", "p0 p2 p3", "p0 p2 p3 p4", "p0 p3 p4"]);
-        assert_eq!(way(members(&[0, 1, 2]), members(&[1, 2, 3])), ["p0 p1 p2 p3"], "the leader stays");
-        let (wanted, me) = (members(&[0, 1, 3]), PodId(0).into());
-        let waits = members(&[0, 1, 2]).towards(&wanted, me, |_| Presence::KeepsUp, |_| false);
-        assert_eq!(waits, None);
-    }
-
-    #[test]
-    fn nobody_comes_who_would_be_needed_at_once() {
-        let next_if = |from: &[u8], wanted: &[u8], pod: u8, is: Presence| {
-            let presence = |member: Member| if member.pod == PodId(pod) { is } else { Presence::KeepsUp };
-            members(from).towards(&members(wanted), PodId(0).into(), presence, |_| true)
-        };
-        let next = |from: &[u8], wanted: &[u8], pod| next_if(from, wanted, pod, Presence::Away);
-        assert_eq!(next(&[0, 1, 2], &[0, 1, 2, 3], 2), None);
-        assert_eq!(next(&[0, 1, 2], &[0, 1, 3], 2), Some(members(&[0, 1, 2, 3])), "but a successor");
-        assert_eq!(
-            next(&[0, 1, 2, 3], &[0, 3, 4], 2),
-            Some(members(&[0, 1, 3])),
-            "the absent one goes first"
-        );
-        assert_eq!(
-            next_if(&[0, 1, 2], &[0, 1, 3], 2, Presence::Lags),
-            None,
-            "it is needed until another has come"
-        );
-        assert_eq!(next(&[0, 1], &[0, 1, 3], 2), Some(members(&[0, 1, 3])));
-        assert_eq!(
-            next(&[0, 1, 2, 3], &[0, 1, 2, 3, 4], 2),
-            Some(members(&[0, 1, 2, 3, 4])),
-            "three of five"
-        );
-    }
-
-    #[test]
-    fn two_absent_members_of_five_are_replaced_in_turn() {
-        let next = |wanted: &[u8], fifth: Presence| {
-            let presence = |member: Member| match member.pod.0 {
-                3 => Presence::Away,
-                4 => fifth,
-                _ => Presence::KeepsUp,
-            };
-            members(&[0, 1, 2, 3, 4]).towards(&members(wanted), PodId(0).into(), presence, |_| true)
-        };
-        assert_eq!(next(&[0, 1, 2, 3, 5], Presence::Away), Some(members(&[0, 1, 2, 3, 4, 5])));
-        assert_eq!(next(&[0, 1, 3, 4, 5], Presence::Away), None, "both absent members are to stay");
-        assert_eq!(next(&[0, 1, 2, 4, 5], Presence::Lags), None, "a member that lags is waited for");
-    }
-
-    #[test]
-    fn a_successor_joins_without_an_absent_member_but_waits_for_one_that_lags() {
-        let next = |from: Members, second: Presence| {
-            let presence = |member: Member| if member.pod == PodId(1) { second } else { Presence::KeepsUp };
-            from.with_successor(&members(&[0, 1, 2]), PodId(0).into(), presence, |_| true)
-        };
-        assert_eq!(next(members(&[0, 1, 5]), Presence::Away), Some(members(&[0, 1, 5, 2])));
-        assert_eq!(next(members(&[0, 1, 5]), Presence::Lags), None);
-        assert_eq!(next(members(&[0, 1, 5]).by_plan(1), Presence::Away), None, "the plan is outdated");
-        assert_eq!(next(members(&[0, 1, 4, 5]), Presence::Away), None, "a member has to leave first");
+    pub fn joint(old: &[u8], new: &[u8]) -> Members {
+        members(old).joint_with(&members(new))
     }
 
     #[test]
@@ -332,31 +261,41 @@ mod tests {
         assert!(members(&[2, 0, 1]).are(&members(&[0, 1, 2])));
         assert!(!members(&[0, 1]).are(&members(&[0, 1, 2])));
         assert!(!members(&[0, 1, 3]).are(&members(&[0, 1, 2])));
+        assert!(!joint(&[0, 1, 2], &[0, 1, 2, 3, 4]).are(&members(&[0, 1, 2, 3, 4])));
     }
 
     #[test]
-    fn a_lost_disk_goes_before_the_new_one_comes() {
-        let new = Member { pod: PodId(2), disk: 1 };
-        assert_eq!(way(members(&[0, 1, 2]), members(&[0, 1]).with(new)), ["p0 p1", "p0 p1 p2/1"]);
+    fn a_joint_quorum_is_a_majority_of_both_halves() {
+        let is_quorum = |pods: &[u8]| joint(&[0, 1, 2], &[0, 1, 3]).is_quorum(|it| pods.contains(&it.pod.0));
+        assert!(is_quorum(&[0, 1]) && is_quorum(&[1, 2, 3]));
+        assert!(!is_quorum(&[0, 2]) && !is_quorum(&[0, 3]) && !is_quorum(&[2, 3]));
     }
 
     #[test]
-    fn a_leader_with_an_older_plan_changes_nothing() {
-        let next = |from: Members, wanted: Members| {
-            from.towards(&wanted, PodId(0).into(), |_| Presence::KeepsUp, |_| true)
-        };
-        let (before, after) = (members(&[0, 1, 2]), members(&[0, 1, 3]).by_plan(2));
-        assert_eq!(next(after, before.by_plan(1)), None);
-        assert_eq!(next(after, after), None);
-        assert_eq!(next(before, after), Some(members(&[0, 1, 2, 3]).by_plan(2)));
-        assert_eq!(next(before, before.by_plan(3)), Some(before.by_plan(3)), "a move was taken back");
+    fn a_write_quorum_may_need_more_members() {
+        let reached = |members: Members, size_min| members.reached(1, size_min, |it| 9 - u64::from(it.pod.0));
+        assert_eq!([0, 3, 7].map(|size_min| reached(members(&[0, 1, 2]), size_min)), [8, 7, 7]);
+        assert_eq!([0, 3].map(|size_min| reached(joint(&[0, 1, 2], &[0, 1, 3]), size_min)), [8, 7]);
+        assert_eq!([0, 3].map(|size_min| reached(joint(&[0, 2, 5], &[0, 4, 5]), size_min)), [5, 5]);
+        assert_eq!(reached(members(&[]), 0), 1);
     }
 
     #[test]
-    fn majorities_before_and_after_a_change_overlap() {
+    fn quorums_before_and_after_a_change_overlap() {
         assert!(members(&[0, 1, 2]).overlap(&members(&[0, 1])));
         assert!(members(&[0, 1, 2]).overlap(&members(&[0, 1, 2, 3])));
         assert!(!members(&[0, 1, 2]).overlap(&members(&[0, 1, 3])));
         assert!(!members(&[0]).overlap(&members(&[0, 1, 2])));
+        let moving = joint(&[0, 1, 2], &[0, 1, 3]);
+        assert!(moving.overlap(&moving.old_half()) && moving.new_half().overlap(&moving));
+        assert!(!moving.overlap(&members(&[1, 2, 3])), "p0 and p1 would go on beside p2 and p3");
+    }
+
+    #[test]
+    fn a_joint_membership_is_encoded_as_two_lists() {
+        let moving = joint(&[2, 0, 1], &[3, 0, 1]).by_plan(7);
+        let bytes = postcard::to_stdvec(&moving).unwrap();
+        assert_eq!(bytes, [7, 7, 2, 0, 0, 0, 1, 0, 255, 255, 255, 255, 255, 15, 0, 0, 1, 0, 3, 0]);
+        assert_eq!(postcard::from_bytes::<Members>(&bytes).unwrap(), moving);
     }
 }

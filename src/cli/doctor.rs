@@ -10,7 +10,7 @@ use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_runtime::faults::SlowDisk;
 use kassa_server::operator::builds::{self, Builds};
-use kassa_server::operator::findings::{self, Finding, Kind, zones};
+use kassa_server::operator::findings::{self, Finding, Kind, slips, zones};
 use kassa_server::operator::report::{self, Report, Usage};
 use kassa_server::operator::vitals::probe;
 use rustix::process::{Resource, getrlimit};
@@ -30,7 +30,7 @@ Example:
   kassa doctor --machine /var/lib/kassa        before the first start: would a pod run well here?
 
 It checks the sync time and free space of each disk, file descriptors, memory, clocks, certificates, tokens, zones, settings that
-differ between pods, and links that are cut, slow or work only one way. It takes a few seconds, and changes nothing.
+differ between pods or look like slips, and links that are cut, slow or work only one way. It takes a few seconds, and changes nothing.
 Exit codes: 0 nothing found, 1 something found, 3 the pods refuse the request.")]
 pub struct DoctorArgs {
     #[command(flatten)]
@@ -71,7 +71,7 @@ pub fn run(args: &DoctorArgs) -> anyhow::Result<Exit> {
     found.sort();
     let statuses: Vec<_> = reports.iter().map(|report| &report.status).collect();
     let mut builds = Builds::of(&statuses);
-    builds.hints.extend(zones::hint(&statuses));
+    builds.hints.extend(zones::hint(&statuses).into_iter().chain(slips::of_reports(&reports)));
     print::line(&if args.json {
         format!(
             "{:#}",

@@ -6,12 +6,14 @@
 use anyhow::Context;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use kassa_client::http::{Target, json_field};
+use kassa_client::http::Target;
 use kassa_client::operate::{self, Cluster, LOOK_EVERY};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
-use kassa_contract::status::{DiskStatus, Refill};
-use serde::Serialize;
+use kassa_contract::request::NotReplaced;
+use kassa_contract::status::{Refill, Status};
+use kassa_protocols::ids::PodId;
+use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
 #[derive(Args, Clone, Debug)]
@@ -47,6 +49,20 @@ struct Told<'a> {
     seconds: f64,
 }
 
+/// The cluster's answer: the pod's new disk, and how many disks the pod has lost.
+#[derive(Deserialize)]
+struct NewDisk {
+    disk: String,
+    replaced: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Ended {
+    Whole(Option<Refill>),
+    /// A scale-down has removed the pod, before or during the refill.
+    HasLeft,
+}
+
 /// Asks the cluster to replace the pod's disk, and waits until the new disk is refilled.
 ///
 /// # Errors
@@ -57,60 +73,67 @@ pub fn run(args: &ReplaceArgs) -> anyhow::Result<Exit> {
     runtime.block_on(async {
         let began = Instant::now();
         let answer = operate::tell(&targets, &format!("/replace/{}", args.pod)).await?;
-        let disk = json_field(&answer, "disk").context("the answer names no disk")?;
-        let whole = watch(args, &targets, &disk, began).await?;
-        let seconds = began.elapsed().as_secs_f64();
-        if args.json {
-            let DiskStatus { pod, disk, replaced, whole, refill } = whole;
-            let told = Told { pod, disk: &disk, replaced, whole, refill, seconds };
-            print::line(&serde_json::to_string(&told).context("cannot write JSON")?);
+        let new: NewDisk = serde_json::from_str(&answer).context("the answer names no disk")?;
+        let ended = watch(args, &targets, &new, began).await?;
+        let (pod, seconds) = (args.pod, began.elapsed().as_secs_f64());
+        let refill = match ended {
+            Ended::Whole(refill) => refill,
+            Ended::HasLeft => None,
+        };
+        print::line(&if args.json {
+            let told = Told { pod, disk: &new.disk, replaced: new.replaced, whole: true, refill, seconds };
+            serde_json::to_string(&told).context("cannot write JSON")?
+        } else if ended == Ended::HasLeft {
+            format!("pod {pod} has left the cluster, and needs no refill")
         } else {
-            let got = whole.refill.map_or_else(String::new, |refill| format!(": {}", received(&refill)));
-            print::line(&format!("pod {} is whole again after {seconds:.1} s{got}", args.pod));
-        }
+            let got = refill.map_or_else(String::new, |refill| format!(": {}", received(&refill)));
+            format!("pod {pod} is whole again after {seconds:.1} s{got}")
+        });
         Ok(Exit::Done)
     })
 }
 
-/// Shows the progress of the refill, until a pod reports that the refill is complete.
+/// Shows the progress of the refill, until it has ended or can never end.
 async fn watch(
     args: &ReplaceArgs,
     targets: &[Target],
-    disk: &str,
+    new: &NewDisk,
     began: Instant,
-) -> anyhow::Result<DiskStatus> {
-    let bar = if args.json { ProgressBar::hidden() } else { bar(args.pod) };
+) -> anyhow::Result<Ended> {
+    let (pod, bar) = (args.pod, if args.json { ProgressBar::hidden() } else { bar(args.pod) });
     while began.elapsed() < Duration::from_secs(args.seconds) {
-        for target in targets {
-            let Some(known) = seen(target, args.pod).await else { continue };
-            if known.disk != disk {
-                // The asked pod has not heard of this replacement yet, or already knows of a later one.
-                continue;
-            }
-            if let Some(refill) = &known.refill {
+        if let Ok(Some(status)) = operate::planner(targets).await {
+            if let Some(refill) = status.disks.iter().find(|it| it.disk == new.disk).and_then(|it| it.refill)
+            {
                 let (whole, all) = refill.shards();
                 bar.set_length(u64::from(all));
                 bar.set_position(u64::from(whole));
-                bar.set_message(format!("{}; {}", modules(refill), received(refill)));
+                bar.set_message(format!("{}; {}", modules(&refill), received(&refill)));
             }
-            if known.whole {
+            if let Some(ended) = outcome(&status, pod, new) {
                 bar.finish_and_clear();
-                return Ok(known);
+                return Ok(ended.map_err(fail::impossible)?);
             }
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
     bar.abandon();
     Err(fail::impossible(format!(
-        "pod {} is not whole after {} s; its refill goes on\nlook at `kassa status` and at the pod's log",
-        args.pod, args.seconds
+        "pod {pod} is not whole after {} s; its refill goes on\nlook at `kassa status` and at the pod's log",
+        args.seconds
     ))
     .into())
 }
 
-async fn seen(target: &Target, pod: u8) -> Option<DiskStatus> {
-    let disks = operate::status(target).await.ok()??.disks;
-    disks.into_iter().find(|disk| disk.pod == pod)
+/// How the refill has ended, or why it never will. `None` while it goes on, or if `status` does not know of it yet.
+fn outcome(status: &Status, pod: u8, new: &NewDisk) -> Option<Result<Ended, String>> {
+    match status.disks.iter().find(|known| known.pod == pod) {
+        Some(known) if known.disk == new.disk && known.whole => Some(Ok(Ended::Whole(known.refill))),
+        Some(known) if known.replaced > new.replaced => Some(Err(NotReplaced::Raced(PodId(pod)).to_string())),
+        // Only the leader's plan is sure to be current.
+        None if status.leads_cluster() && !status.plan.is_needed(pod) => Some(Ok(Ended::HasLeft)),
+        Some(_) | None => status.why_without_quorum().map(Err),
+    }
 }
 
 /// A progress bar, which is visible only on a terminal.
@@ -138,6 +161,25 @@ fn received(refill: &Refill) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kassa_contract::status::{DiskStatus, ShardStatus};
+
+    #[test]
+    fn the_wait_ends_when_the_refill_has_ended_or_never_will() {
+        let new = NewDisk { disk: "b".to_owned(), replaced: 2 };
+        let with_disk = |disk: &str, replaced, whole| {
+            let disks = vec![DiskStatus { pod: 3, disk: disk.to_owned(), replaced, whole, refill: None }];
+            Status { disks, ..Status::default() }
+        };
+        let outcome = |status: Status| outcome(&status, 3, &new);
+        assert_eq!([outcome(with_disk("a", 1, true)), outcome(with_disk("b", 2, false))], [None, None]);
+        assert_eq!(outcome(with_disk("b", 2, true)), Some(Ok(Ended::Whole(None))));
+        assert!(outcome(with_disk("c", 3, false)).unwrap().unwrap_err().contains("another disk meanwhile"));
+        let stuck = Status { without_quorum: vec!["stock/1".to_owned()], ..with_disk("b", 2, false) };
+        assert!(outcome(stuck).unwrap().unwrap_err().contains("kassa recover"));
+        assert_eq!(outcome(Status::default()), None, "a follower may not know that the pod has joined");
+        let leads = ShardStatus { module: "cluster".to_owned(), leader: Some(0), ..ShardStatus::default() };
+        assert_eq!(outcome(Status { shards: vec![leads], ..Status::default() }), Some(Ok(Ended::HasLeft)));
+    }
 
     #[test]
     fn progress_is_told_by_module() {

@@ -181,6 +181,10 @@ async fn watch(
             is_silent = true;
             bar.suspend(|| say(&format!("no pod answers at {}; waiting for one", urls(targets))));
         }
+        if let Some(why) = planner.as_ref().and_then(Status::why_without_quorum) {
+            bar.abandon();
+            return Err(fail::impossible(why).into());
+        }
         is_heard |= planner.as_ref().is_some_and(|status| args.is_known(&status.plan));
         if let Some(status) = planner.filter(|_| is_heard)
             && let Some(left) = status.plan.left_to_move
@@ -190,7 +194,8 @@ async fn watch(
                 let why = format!("something else was asked for meanwhile: {pods} pods are to hold data");
                 return Err(fail::impossible(why).into());
             }
-            if left == 0 {
+            // A pod that leaves is needed until it has also lost its vote in the cluster group.
+            if left == 0 && status.plan.deciding.iter().all(|&pod| pod < args.pods) {
                 bar.finish_and_clear();
                 return Ok(());
             }

@@ -155,6 +155,7 @@ mod tests {
             module: "stock".into(),
             shard: 0,
             replicas: vec![0, 1, 2],
+            joint: None,
             leader,
             behind,
             ballot: "1.2.0".into(),

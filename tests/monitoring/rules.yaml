@@ -211,3 +211,20 @@ tests:
               description: A shard or the cluster group has no majority without that zone.
               runbook: docs/troubleshooting.md#kassazonecritical
       - {alertname: KassaZoneCritical, eval_time: 22m, exp_alerts: []}
+
+  - name: one pod meets pods of another cluster for three minutes
+    interval: 1m
+    input_series:
+      - {series: 'kassa_foreign_peers{job="kassa", instance="a"}', values: 0x2 3x2 0x3}
+      - {series: 'kassa_foreign_peers{job="kassa", instance="b"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: KassaSecondCluster, eval_time: 2m, exp_alerts: []}
+      - alertname: KassaSecondCluster
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: kassa, severity: critical}
+            exp_annotations:
+              summary: Some pods belong to another cluster
+              description: The two clusters have different orders and stock, and customers may reach either.
+              runbook: docs/troubleshooting.md#kassasecondcluster
+      - {alertname: KassaSecondCluster, eval_time: 7m, exp_alerts: []}

@@ -41,6 +41,10 @@ impl Level {
     pub const LOOKUPS: Self = Self(5);
     /// The first level at which a shipment with an empty reference takes a tracking number.
     pub const EMPTY_REFERENCES: Self = Self(5);
+    /// The first level at which a shard moves through a joint membership.
+    pub const JOINT_MOVES: Self = Self(5);
+    /// The first level at which a pod tells its peers that their cluster has formed beside an older one.
+    pub const SECOND_CLUSTERS: Self = Self(5);
     /// The highest level that this build supports.
     pub const HIGHEST: Self = Self(5);
 

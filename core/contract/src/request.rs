@@ -258,6 +258,16 @@ pub enum NotReplaced {
         "{0} holds shards of which the other replicas are no majority without it: they cannot be refilled"
     )]
     TooFew(PodId),
+    // The pod that an operator asks finds these two by itself, so neither travels between pods.
+    #[error(
+        "a new disk for {pod} would not help: without the lost disks, {shards} of its shards can never get a leader \
+         again. Give a pod its disk back, restore a backup, or see `kassa recover --help`"
+    )]
+    NoQuorum { pod: PodId, shards: usize },
+    #[error(
+        "the shards of {0} may need its old disk, since too few of their replicas answer: start the pods that are down"
+    )]
+    Unconfirmed(PodId),
 }
 
 /// Why a request to change the number of pods was refused.

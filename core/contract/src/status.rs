@@ -2,6 +2,8 @@
 
 use crate::level::{Build, Level};
 use crate::zone::ZoneStatus;
+use kassa_protocols::ids::PodId;
+use kassa_protocols::members::Members;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -68,6 +70,12 @@ pub struct Status {
     pub backup_ms: Option<u64>,
     #[serde(default)]
     pub zones: ZoneStatus,
+    /// The shards that can never get a leader again, unless a lost disk returns.
+    #[serde(default)]
+    pub without_quorum: Vec<String>,
+    /// The configured peers that belong to another cluster. This field is set outside the node's state machine.
+    #[serde(default)]
+    pub foreign: Vec<u8>,
 }
 
 /// What a pod knows of the cluster's size.
@@ -144,6 +152,17 @@ impl Status {
     #[must_use]
     pub fn hears(&self, pod: u8) -> bool {
         self.peers.iter().any(|peer| peer.pod == pod && peer.up) && !self.unheard.contains(&pod)
+    }
+
+    /// Tells an operator that waiting is in vain, if some shard can never get a leader again.
+    #[must_use]
+    pub fn why_without_quorum(&self) -> Option<String> {
+        let (first, others) = self.without_quorum.split_first()?;
+        let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        Some(format!(
+            "without the lost disks, the shard {first}{others} can never get a leader again: give a pod its disk back, restore a \
+             backup, or see `kassa recover --help`"
+        ))
     }
 
     /// Whether this pod leads the cluster group, so that it knows the newest plan.
@@ -306,11 +325,14 @@ pub struct PeerStatus {
     pub up: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardStatus {
     pub module: String,
     pub shard: u16,
     pub replicas: Vec<u8>,
+    /// During a move, the old and the new voters among `replicas`. A quorum then needs a majority of both.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub joint: Option<(Vec<u8>, Vec<u8>)>,
     pub leader: Option<u8>,
     /// Whether the replica here has not caught up with its leader.
     #[serde(default)]
@@ -321,6 +343,16 @@ pub struct ShardStatus {
     pub committed: u64,
     /// Reservations held (stock) or charges unfinished (payment).
     pub open: u64,
+}
+
+impl ShardStatus {
+    /// Whether the pods for which `counts` returns true are a quorum of the shard.
+    #[must_use]
+    pub fn is_quorum(&self, counts: impl Fn(u8) -> bool) -> bool {
+        let members = |pods: &[u8]| Members::of(pods.iter().map(|&pod| PodId(pod).into()));
+        let joint = self.joint.as_ref().map(|(old, new)| members(old).joint_with(&members(new)));
+        joint.unwrap_or_else(|| members(&self.replicas)).is_quorum(|member| counts(member.pod.0))
+    }
 }
 
 impl Refill {

@@ -1,8 +1,8 @@
 //! Which pods should hold which shard, and which do: part of what the cluster group agrees on.
 //!
 //! The plan describes a desired state. With a size of n, the pods numbered below n hold data, and the others leave. A
-//! shard moves when its wanted pods change: the new replica is sent a copy, and the leader changes the members one by
-//! one (`core/node/src/placement`). The old replica leaves once a majority of the others has all its data. Pods keep working
+//! shard moves when its wanted pods change: the new replica is sent a copy, and the leader changes the members
+//! (`core/node/src/placement`). The old replica leaves once a majority of the others has all its data. Pods keep working
 //! towards the plan, so it does not matter when a change was requested.
 //!
 //! Each new replica gets a number that no earlier replica of the shard on that pod had. A replica that starts empty

@@ -82,6 +82,9 @@ pub(super) fn refuse(refusal: Refusal) -> Problem {
         ),
         Refusal::NotForgotten(why) => Problem::new(Code::NotForgotten, why.to_string()),
         Refusal::NotScaled(why) => Problem::new(Code::NotScaled, why.to_string()),
+        Refusal::NotReplaced(why @ NotReplaced::Unconfirmed(_)) => {
+            Problem::new(Code::Unavailable, why.to_string())
+        }
         Refusal::NotReplaced(why) => {
             let is_unknown = matches!(why, NotReplaced::UnknownPod(_));
             let code = if is_unknown { Code::PodNotFound } else { Code::NotReplaced };

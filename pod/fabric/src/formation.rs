@@ -9,7 +9,8 @@
 //! replaces the lost one.
 //!
 //! A cluster with zones may outlive the disks of all its founding pods. Those pods must not form a second cluster when they
-//! return empty, so they first ask every other address: see [`Forming::after_asking`].
+//! return empty, so they first ask every other address: see [`Forming::after_asking`]. An operator who knows that the cluster
+//! exists can rule the formation out: see [`Forming::only_joining`].
 
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
@@ -34,6 +35,7 @@ pub struct Forming {
     /// How long a pod that has lost its disk waits before the other pods automatically copy its shards to the new, empty disk.
     /// `None` if only an operator can start that.
     refilled_after: Option<Duration>,
+    may_form: bool,
 }
 
 impl Forming {
@@ -42,8 +44,9 @@ impl Forming {
     pub fn new(hello: Hello, pods: BTreeSet<PodId>, refilled_after: Option<Duration>) -> Self {
         let heard = [(hello.pod, hello.disk)].into();
         let (unknown, unanswered) = Default::default();
+        let (formed, other_disk, may_form) = (None, None, true);
         let mut forming =
-            Self { pods, unknown, unanswered, hello, heard, formed: None, other_disk: None, refilled_after };
+            Self { pods, unknown, unanswered, hello, heard, formed, other_disk, refilled_after, may_form };
         forming.conclude();
         forming
     }
@@ -64,9 +67,15 @@ impl Forming {
         self
     }
 
-    /// Whether all founders have been heard, and no pod has told of an existing cluster.
+    /// Waits for an existing cluster, and never forms one.
+    #[must_use]
+    pub fn only_joining(self) -> Self {
+        Self { may_form: false, formed: None, ..self }
+    }
+
+    /// Whether this pod may form a cluster, all founders have been heard, and no pod has told of an existing cluster.
     fn has_founders(&self) -> bool {
-        self.other_disk.is_none() && self.heard.keys().eq(&self.pods)
+        self.may_form && self.other_disk.is_none() && self.heard.keys().eq(&self.pods)
     }
 
     fn conclude(&mut self) {
@@ -143,6 +152,11 @@ impl Meeting for Forming {
             );
         }
         let Some(known) = self.other_disk else {
+            if !self.may_form {
+                return "no pod of an existing cluster has answered, and `cluster.join_only` forbids a new one: start such a \
+                        pod"
+                    .to_owned();
+            }
             let missing = self.pods.iter().filter(|pod| !self.heard.contains_key(pod));
             let missing: Vec<String> = missing.map(PodId::to_string).collect();
             return format!("the cluster has not formed yet: waiting for {}", missing.join(", "));
@@ -275,6 +289,18 @@ mod tests {
         founder.learn(&Hello { formed: Some(old), ..hello(4, 14) }).unwrap_err();
         founder.vacant(by_pattern);
         assert_eq!(founder.found(), None);
+    }
+
+    #[test]
+    fn a_pod_that_only_joins_forms_no_cluster() {
+        let mut joiner = forming(2, 99).only_joining();
+        [0, 1].into_iter().for_each(|pod| joiner.learn(&hello(pod, pod.into())).unwrap());
+        assert_eq!(joiner.found(), None);
+        assert!(joiner.waits_for().contains("`cluster.join_only`"));
+        let mut old = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
+        old.replaced.insert(PodId(2), Replacement { disk: DiskId(99), count: 1 });
+        joiner.learn(&Hello { formed: Some(old.clone()), ..hello(0, 10) }).unwrap();
+        assert_eq!(joiner.found(), Some(old));
     }
 
     #[test]

@@ -119,7 +119,11 @@ impl Refusal {
     pub const fn is_mutual(&self) -> bool {
         matches!(
             self,
-            Self::Replaced { .. } | Self::Older { .. } | Self::Superseded { .. } | Self::Forked { .. }
+            Self::Replaced { .. }
+                | Self::Older { .. }
+                | Self::Superseded { .. }
+                | Self::Forked { .. }
+                | Self::OtherCluster { .. }
         )
     }
 
@@ -213,6 +217,11 @@ impl Hello {
     /// # Errors
     /// The first thing that differs.
     pub fn check(&self, theirs: &Self) -> Result<(), Refusal> {
+        if let (Some(ours), Some(other)) = (&self.formed, &theirs.formed)
+            && other.cluster != ours.cluster
+        {
+            return Err(Refusal::OtherCluster { theirs: other.cluster, ours: ours.cluster });
+        }
         self.terms.check(&theirs.terms)?;
         let Some(ours) = &self.formed else {
             return if theirs.pod == self.pod {
@@ -221,11 +230,6 @@ impl Hello {
                 Ok(())
             };
         };
-        if let Some(other) = &theirs.formed
-            && other.cluster != ours.cluster
-        {
-            return Err(Refusal::OtherCluster { theirs: other.cluster, ours: ours.cluster });
-        }
         if theirs.pod == self.pod {
             return Err(Refusal::UnknownPod { theirs: theirs.pod });
         }

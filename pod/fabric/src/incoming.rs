@@ -201,7 +201,11 @@ impl Incoming {
         }
         let kind = format!("{} {:?}", hello.pod, discriminant(&refusal));
         self.throttle.warn(&kind, format_args!("{} is refused: {why}", hello.pod));
-        let is_new = matches!(refusal, Refusal::UnknownPod { .. }) && self.peers.contains_key(&hello.pod);
+        let is_configured = self.peers.contains_key(&hello.pod);
+        if is_configured {
+            shared.note_foreign(hello.pod, &refusal);
+        }
+        let is_new = matches!(refusal, Refusal::UnknownPod { .. }) && is_configured;
         let waits = (is_new || matches!(refusal, Refusal::OtherDisk { .. })) && hello.formed.is_none();
         if waits {
             shared.note_waiting(hello);

@@ -136,6 +136,8 @@ struct Common {
     waiting: Mutex<BTreeMap<PodId, EmptyPod>>,
     /// Pods whose disks may not be used, and why.
     refused: Mutex<BTreeMap<PodId, String>>,
+    /// Configured peers that belong to another cluster, and when each last showed that.
+    foreign: Mutex<BTreeMap<PodId, Instant>>,
     /// Pods that have no part in the cluster any more.
     left: Mutex<BTreeSet<PodId>>,
     timing: Timing,
@@ -162,7 +164,7 @@ impl<M> Deref for Shared<M> {
 }
 
 /// A pod with an empty disk keeps dialing while it waits to join the cluster. After this long without a dial, the pod no
-/// longer counts as waiting.
+/// longer counts as waiting. A peer of another cluster is forgotten after the same time.
 const WAITS_FOR: Duration = Duration::from_secs(10);
 
 /// A pod with an empty disk, which waits to be let into the cluster.
@@ -195,12 +197,21 @@ impl Common {
             .filter(|before| (before.disk, before.boot) == (disk, boot) && heard - before.heard < WAITS_FOR);
         let since = before.map_or(heard, |before| before.since);
         waiting.insert(hello.pod, EmptyPod { disk, boot, since, heard });
+        self.foreign.lock().remove(&hello.pod);
+    }
+
+    /// Records a configured `peer` of another cluster, if that is why the peer was refused.
+    fn note_foreign(&self, peer: PodId, refusal: &Refusal) {
+        if matches!(refusal, Refusal::OtherCluster { .. }) {
+            self.foreign.lock().insert(peer, Instant::now());
+        }
     }
 
     /// Removes `pod` from the waiting and the refused pods, because it has connected with the disk that the cluster expects.
     fn waits_no_more(&self, pod: PodId) {
         self.waiting.lock().remove(&pod);
         self.refused.lock().remove(&pod);
+        self.foreign.lock().remove(&pod);
     }
 
     fn next_link(&self) -> LinkNo {
@@ -296,6 +307,7 @@ where
         tls,
         waiting: Mutex::default(),
         refused: Mutex::default(),
+        foreign: Mutex::default(),
         left: Mutex::default(),
         timing,
         faults,
@@ -396,6 +408,20 @@ impl Links {
     #[must_use]
     pub fn refused(&self) -> BTreeMap<PodId, String> {
         self.common.refused.lock().clone()
+    }
+
+    /// The configured peers that belong to another cluster.
+    #[must_use]
+    pub fn foreign(&self) -> Vec<PodId> {
+        let mut foreign = self.common.foreign.lock();
+        foreign.retain(|_, heard| heard.elapsed() < WAITS_FOR);
+        foreign.keys().copied().collect()
+    }
+
+    /// Whether `pod` has ever joined this pod's cluster.
+    #[must_use]
+    pub fn is_known(&self, pod: PodId) -> bool {
+        self.common.is_known(pod)
     }
 
     /// Sets the pods that belong to the cluster now. Any other pod is dialed only after it has dialed this pod.

@@ -179,12 +179,13 @@ impl Outgoing {
                 // failed.
                 if dialed.theirs.takes_part { Ok(dialed) } else { Err(LinkError::Starts) }
             });
-            if let Err(LinkError::Refused(why, known)) = &dialed
-                && why.stops(hello.pod)
-            {
-                // The peer's reply shows that this pod must stop. Tell the event loop, which ends the process.
-                let ended = Ended { why: why.clone(), known: (**known).clone() };
-                return shared.tell(Event::Refused(Box::new(ended))).await;
+            if let Err(LinkError::Refused(why, known)) = &dialed {
+                shared.note_foreign(self.peer, why);
+                if why.stops(hello.pod) {
+                    // The peer's reply shows that this pod must stop. Tell the event loop, which ends the process.
+                    let ended = Ended { why: why.clone(), known: (**known).clone() };
+                    return shared.tell(Event::Refused(Box::new(ended))).await;
+                }
             }
             match dialed {
                 Ok(dialed) => {

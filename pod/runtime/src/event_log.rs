@@ -130,6 +130,7 @@ mod tests {
             module: module.to_owned(),
             shard,
             replicas: vec![0, 1, 2],
+            joint: None,
             leader: Some(leader),
             behind: false,
             ballot: String::new(),

@@ -7,12 +7,14 @@
 mod effects;
 mod inputs;
 mod publish;
+mod second_cluster;
 
 use super::clock::{Clock, span, wall};
 use super::event_log::{EventLog, RoundTimes};
 use super::faults::SlowDisk;
 use super::handle::{Event, Handle};
 use super::persist::{Woken, Writer};
+use super::probation::Probation;
 use super::reader::Reader;
 use super::recovered::Recovered;
 use crate::failpoint::hit;
@@ -69,7 +71,7 @@ impl Recovered {
     /// runtime, since a task there passes the replies to the clients.
     ///
     /// # Errors
-    /// If a thread cannot be started.
+    /// If a thread cannot be started, or the file `probation` cannot be read.
     pub fn start(
         self,
         handle: Handle,
@@ -86,6 +88,7 @@ impl Recovered {
             reader: Reader::start(Arc::clone(&self.stores.tables), handle.clone())?,
             writer: Writer::start(self.stores, disk)?,
             links,
+            probation: Probation::read(&path)?,
             path,
             identity,
             clock: handle.clock(),
@@ -116,6 +119,7 @@ struct EventLoop {
     links: Links,
     path: PathBuf,
     identity: Identity,
+    probation: Probation,
     clock: Clock,
     handle: Handle,
     inbox: Receiver<Event>,
@@ -136,7 +140,8 @@ struct EventLoop {
 
 impl EventLoop {
     fn run(mut self) {
-        self.handle.readiness().stand_aside(self.node.refuses_clients(self.clock.now()));
+        self.log_failed_probation();
+        self.stand_aside(self.clock.now());
         self.handle.readiness().open();
         let mut events = Vec::new();
         let mut idle = false;
@@ -173,7 +178,7 @@ impl EventLoop {
                 // An error means that the caller has stopped waiting.
                 let _ = done.send(());
             }
-            self.handle.readiness().stand_aside(self.node.refuses_clients(now));
+            self.stand_aside(now);
             if publishes {
                 self.publish(now);
             }
@@ -190,6 +195,12 @@ impl EventLoop {
         self.send_released();
         self.reader.close();
         self.writer.close();
+    }
+
+    /// Sets whether this pod turns clients away.
+    fn stand_aside(&self, now: Time) {
+        let has_stopped = self.probation.failed_by().is_some();
+        self.handle.readiness().stand_aside(has_stopped || self.node.refuses_clients(now));
     }
 
     /// Waits for an event, a timer, or a message from the node to itself. Then takes up to [`INPUTS_MAX`] events from the inbox.

@@ -127,7 +127,7 @@ impl Handle {
 
     /// Like [`Self::ask`], but also says whether a cart in the answer may be stale.
     pub fn ask_for_reply(&self, request: Request, wait: Duration) -> impl Future<Output = Reply> + use<> {
-        let asked = if self.readiness.refuses_clients() {
+        let asked = if self.readiness.refuses_clients().is_some() {
             Err(Outcome::Unavailable)
         } else if self.inbox.len() >= self.capacity.div_ceil(2) {
             Err(Outcome::Overloaded)
@@ -197,6 +197,9 @@ impl Handle {
 
     /// Checks whether clients should be sent to this pod.
     ///
+    /// A pod that turns clients away is not ready, since a load balancer may not retry at another pod. That cannot take all pods
+    /// out: a slow disk or pod counts as such only beside a faster one.
+    ///
     /// # Errors
     /// The reasons why the pod is not ready, as text for operators.
     pub fn ready(&self) -> Result<(), Vec<String>> {
@@ -204,7 +207,10 @@ impl Handle {
             return Err(vec!["this pod is stopping".to_owned()]);
         }
         let reasons = self.readiness.reasons.lock().clone();
-        if reasons.is_empty() { Ok(()) } else { Err(reasons) }
+        if !reasons.is_empty() {
+            return Err(reasons);
+        }
+        self.readiness.refuses_clients().map_or(Ok(()), |why| Err(vec![why.to_owned()]))
     }
 
     /// Where the loop publishes its metrics.
@@ -358,9 +364,13 @@ impl Readiness {
         written
     }
 
-    fn refuses_clients(&self) -> bool {
-        self.aside.load(Ordering::Acquire)
-            || self.disk_wait.lock().as_ref().is_some_and(|wait| wait.hangs(Instant::now()))
+    /// Why this pod turns clients away, if it does.
+    fn refuses_clients(&self) -> Option<&'static str> {
+        if self.aside.load(Ordering::Acquire) {
+            return Some("this pod is much slower than the others, and turns clients away");
+        }
+        let hangs = self.disk_wait.lock().as_ref().is_some_and(|wait| wait.hangs(Instant::now()));
+        hangs.then_some("this pod's disk hangs while the disks of other pods work")
     }
 }
 

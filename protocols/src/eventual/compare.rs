@@ -185,8 +185,7 @@ impl Replica {
     /// Without this check, an edit that only p0 and p2 hold can be lost: p3 joins, p2 leaves, p0 fails, and p1 takes
     /// over with p3 as its majority.
     pub fn is_spread(&mut self, now: Time, members: &Members) -> bool {
-        let have_all = members.iter().filter(|member| self.has_all(now, *member)).count();
-        have_all >= members.majority() || breaks::is("members-without-union")
+        members.is_quorum(|member| self.has_all(now, member)) || breaks::is("members-without-union")
     }
 
     /// Whether `member` holds all the data that this owner had at the last membership change. If not, asks the member
@@ -482,12 +481,12 @@ impl Replica {
 
     pub(super) fn settle_takeover(&mut self) {
         let Owner::Taking(ballot) = self.owner else { return };
-        let collected = |member: &Member| {
-            let peer = self.peers.get(&member.pod).filter(|_| self.is_current(*member));
-            *member == self.config.me || peer.is_some_and(|peer| peer.collected)
-        };
-        let collected = self.members.iter().filter(collected).count();
-        let enough = collected >= self.members.majority() || breaks::is("owner-without-union");
+        let is_collected =
+            |member| member == self.config.me || self.peer(member).is_some_and(|it| it.collected);
+        let enough = self.members.is_quorum(is_collected)
+            || breaks::is("owner-without-union")
+            || breaks::is("owner-counts-heads")
+                && self.members.iter().filter(|&it| is_collected(it)).count() >= 2;
         if enough && self.promised == ballot {
             self.owner = Owner::Owning(ballot);
             (self.caught_up, self.has, self.changed_at) = (true, ballot, self.seq);

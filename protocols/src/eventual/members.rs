@@ -5,7 +5,7 @@ use super::{Peer, Replica};
 use crate::breaks;
 use crate::collect::CollectTree;
 use crate::ids::{Member, PodId};
-use crate::members::{MEMBERS_MAX, Members};
+use crate::members::Members;
 use crate::time::{Span, Time};
 use std::collections::BTreeSet;
 
@@ -56,11 +56,13 @@ impl Replica {
     /// Whether a majority of the members, without counting this replica, has acknowledged all local edits.
     #[must_use]
     pub fn is_told(&self) -> bool {
-        let has_all = |member: &Member| {
-            let peer = self.peers.get(&member.pod).filter(|_| self.is_current(*member));
-            peer.is_some_and(|peer| peer.acked >= self.seq)
-        };
-        self.members.is_empty() || self.members.iter().filter(has_all).count() >= self.members.majority()
+        let has_all = |member| self.peer(member).is_some_and(|peer| peer.acked >= self.seq);
+        self.members.is_empty() || self.members.is_quorum(has_all)
+    }
+
+    /// The peer that is `member`. `None` for this replica, and for a member whose disk is lost.
+    pub(super) fn peer(&self, member: Member) -> Option<&Peer> {
+        self.peers.get(&member.pod).filter(|_| self.is_current(member))
     }
 
     /// The member identity of `pod`, with its latest known disk.
@@ -92,11 +94,7 @@ impl Replica {
     /// Whether links to a majority, this pod included, are up.
     #[must_use]
     pub fn reaches_majority(&self) -> bool {
-        let is_up = |member: &Member| {
-            let peer = self.peers.get(&member.pod).filter(|_| self.is_current(*member));
-            *member == self.config.me || peer.is_some_and(|peer| peer.up)
-        };
-        self.members.iter().filter(is_up).count() >= self.members.majority()
+        self.members.is_quorum(|member| member == self.config.me || self.peer(member).is_some_and(|it| it.up))
     }
 
     /// The highest local edit that a majority has on disk, assuming that this replica has stored all its edits.
@@ -105,12 +103,7 @@ impl Replica {
         if !self.reaches_majority() {
             return u64::MAX;
         }
-        let mut held = [0; MEMBERS_MAX];
-        for (held, member) in held.iter_mut().zip(self.members.iter()) {
-            let peer = self.peers.get(&member.pod).filter(|_| self.is_current(member));
-            *held = if member == self.config.me { u64::MAX } else { peer.map_or(0, |peer| peer.acked) };
-        }
-        held.sort_unstable_by(|one, other| other.cmp(one));
-        held[self.members.majority() - 1]
+        let acked = |member| self.peer(member).map_or(0, |peer| peer.acked);
+        self.members.reached(0, 0, |member| if member == self.config.me { u64::MAX } else { acked(member) })
     }
 }

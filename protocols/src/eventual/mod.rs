@@ -25,7 +25,7 @@
 //!
 //! The two majorities intersect, so the new owner reads from a replica that acknowledged the edit before its promise.
 //! This also holds across membership changes, if each change waits until a majority of the new members has all data
-//! ([`Replica::is_spread`]). Edits made at other replicas are durable too, but the owner sees them only once they have
+//! ([`Replica::is_spread`]). During a move, each majority is a [joint quorum](crate::members). Edits made at other replicas are durable too, but the owner sees them only once they have
 //! spread. An owner that needs those edits merges the sets of all replicas ([`Replica::has_gathered`]).
 //!
 //! # Deviations

@@ -203,7 +203,7 @@ impl Replica {
 
     fn count_grants(&mut self, now: Time) {
         if let Role::PreVote { granted } = &self.role
-            && granted.len() >= self.log.members().majority()
+            && self.log.members().is_quorum(|member| granted.contains(&member.pod))
         {
             self.stand(now);
         }
@@ -282,12 +282,12 @@ impl Replica {
         }
     }
 
-    /// Becomes leader once a majority has promised, and this replica has every entry that those voters know to be
+    /// Becomes leader once a quorum has promised, and this replica has every entry that those voters know to be
     /// chosen.
     ///
-    /// Invariant: the leader adopts the whole of the newest log among a majority. That log has every chosen entry,
-    /// because the write quorum that accepted the entry intersects any majority, and logs of higher ballots keep the
-    /// entry. The majority is counted among the members that the newest log names: see [`crate::members`].
+    /// Invariant: the leader adopts the whole of the newest log among a quorum. That log has every chosen entry,
+    /// because the write quorum that accepted the entry intersects any quorum, and logs of higher ballots keep the
+    /// entry. The quorum is counted among the members that the newest log names: see [`crate::members`].
     fn conclude(&mut self, now: Time) {
         let Role::Candidate(candidate) = &self.role else { return };
         let applied = self.log.applied();
@@ -309,8 +309,9 @@ impl Replica {
             }
             Some(_) | None => *self.log.members(),
         };
-        let count = promised().filter(|part| members.contains(self.member_of(part.voter))).count();
-        if count < if breaks::is("lead-before-promises") { 1 } else { members.majority() } {
+        let has_promised = |member| promised().any(|part| self.member_of(part.voter) == member);
+        let is_elected = members.is_quorum(has_promised) || breaks::is("lead-before-promises");
+        if !is_elected {
             self.ask_promises_of(now, &members);
         } else if members.contains(self.config.me) {
             let tail = match newest {

@@ -92,6 +92,13 @@ impl Replica {
         leader.serving && self.peers.iter().any(|peer| peer.id == pod && keeps_up(peer))
     }
 
+    /// Whether `pod` has acknowledged the newest membership to this leader, which shows that the pod outlived that entry.
+    #[must_use]
+    pub fn knows_members(&self, pod: PodId) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        self.peers.iter().any(|peer| peer.id == pod && peer.acked >= leader.members_at)
+    }
+
     /// Whether `pod` is up to date, lagging or unreachable, as this leader sees it.
     #[must_use]
     pub fn presence(&self, now: Time, pod: PodId) -> Presence {
@@ -143,7 +150,7 @@ impl Replica {
         if !reached.contains(&from) {
             reached.push(from);
         }
-        if reached.len() >= self.log.members().majority() {
+        if self.log.members().is_quorum(|member| reached.contains(&member.pod)) {
             self.reached = None;
             let ballot = self.promised;
             if let Some(leader) = self.leader {

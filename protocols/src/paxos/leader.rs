@@ -32,6 +32,8 @@ pub(super) struct Leader {
     pub last: u64,
     /// The index of the `Lead` entry, which begins this leader's term and follows all entries of earlier leaders.
     pub lead_at: u64,
+    /// The index of this leader's last membership entry, or else `lead_at`.
+    pub members_at: u64,
     /// Whether this leader's `Lead` entry is applied, which allows it to serve requests.
     pub serving: bool,
     /// The last index that is durable on the leader's disk. It advances when the leader's `Accepted` to itself arrives.
@@ -62,6 +64,7 @@ impl Replica {
         self.role = Role::Leader(Leader {
             last: lead_at,
             lead_at,
+            members_at: lead_at,
             serving: false,
             own: applied,
             clock: ShardClock::start(stamp, now),
@@ -107,18 +110,19 @@ impl Replica {
         self.may_propose().then(|| self.append_own(now, Body::Commands(commands)))
     }
 
-    /// Proposes a membership that adds or removes at most one member. Returns `false` if no change may be proposed yet:
-    /// see [`crate::members`].
+    /// Proposes the next membership. Returns `false` if no change may be proposed yet: see [`crate::members`].
     ///
     /// # Panics
-    /// If more than one member changes, or if `members` excludes this replica.
+    /// If `members` excludes this replica, or has a quorum that misses a quorum of the current members.
     pub fn change(&mut self, now: Time, members: Members) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let changing = self.log.change_at().is_some() && !breaks::is("changes-overlap");
         if changing || !leader.serving || leader.handover.is_under_way() {
             return false;
         }
-        assert!(members.contains(self.config.me) && members.overlap(self.log.members()), "one at a time");
+        assert!(members.contains(self.config.me), "a leader does not remove itself");
+        let is_unchecked = breaks::is("two-at-once") || breaks::is("joint-changes-further");
+        assert!(members.overlap(self.log.members()) || is_unchecked, "quorums before and after intersect");
         self.append_own(now, Body::Members(Box::new(members)));
         true
     }
@@ -133,6 +137,9 @@ impl Replica {
         let index = leader.last + 1;
         leader.last = index;
         let changes_members = matches!(body, Body::Members(_));
+        if changes_members {
+            leader.members_at = index;
+        }
         let entry = Entry { time, body };
         self.log.append(entry.clone());
         self.out.persist.push(Record::Accepted { ballot, index, applied: self.log.applied(), entry });
@@ -262,26 +269,23 @@ impl Replica {
     /// Advances the commit index, and applies the newly chosen entries.
     ///
     /// Invariant: an entry is chosen only once a write quorum has it on disk in this ballot. A `Lead` or a membership
-    /// change needs only a majority, and commits all earlier entries with it. Otherwise a dead member could never be
+    /// change needs only a quorum, and commits all earlier entries with it. Otherwise a dead member could never be
     /// replaced when the write quorum is all members.
     fn commit(&mut self, now: Time) {
         let Role::Leader(leader) = &self.role else { return };
         let lead_at = leader.lead_at;
-        let held = || self.peers.iter().filter(|peer| peer.voter).map(|peer| peer.acked).chain([leader.own]);
-        let held_by = |needed: usize| {
-            let by_enough = |upto: &u64| held().filter(|held| held >= upto).count() >= needed;
-            held().filter(by_enough).max().unwrap_or(0)
-        };
+        let held = |member| self.of_voter(member, leader.own, |peer| peer.acked);
         let members = self.log.members();
-        let (majority, all) = (members.majority(), members.len());
-        let needed = self.config.write_quorum.clamp(majority, all);
-        let mut chosen = held_by(if breaks::is("minority-commits") { 1 } else { needed });
-        if needed > majority {
-            let by_majority = held_by(majority);
-            let settles = [Some(lead_at), self.log.change_at()].into_iter().flatten();
-            chosen = settles.filter(|at| *at <= by_majority).fold(chosen, u64::max);
+        let mut chosen = members.reached(self.committed, self.config.write_quorum, held);
+        for at in [Some(lead_at), self.log.change_at()].into_iter().flatten() {
+            if at > chosen && members.is_quorum(|member| held(member) >= at) {
+                chosen = at;
+            }
         }
-        self.committed = self.committed.max(chosen);
+        if breaks::is("minority-commits") {
+            chosen = members.iter().map(held).fold(chosen, u64::max);
+        }
+        self.committed = chosen;
         while self.log.applied() < self.committed
             && let Some(entry) = self.log.choose_accepted()
         {
@@ -329,9 +333,9 @@ impl Replica {
         // this leader's first own entry, or its last entry during a handover.
         let told_min = if leader.handover.is_under_way() { leader.last } else { leader.lead_at };
         let timeout = self.election_timeout(now);
-        let hears = |peer: &&Peer| peer.voter && now.since(peer.heard_at) < timeout;
-        if 1 + self.peers.iter().filter(hears).count() < self.log.members().majority() {
-            // No majority answers. Step down, or heartbeats that still get through would prevent a new election.
+        let is_heard = |member| self.of_voter(member, true, |peer| now.since(peer.heard_at) < timeout);
+        if !self.log.members().is_quorum(is_heard) {
+            // No quorum answers. Step down, or heartbeats that still get through would prevent a new election.
             self.patience.lose(now, self.config.timing.election_timeout);
             self.step_down(now);
             self.leader = None;

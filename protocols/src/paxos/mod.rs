@@ -35,9 +35,11 @@
 //!   ([`judge`]).
 //!
 //! # Members
-//! The log itself records the voting members, and [`crate::members`] explains how they change. A pod that returns with
-//! an empty disk has forgotten its promises. So a member is a pod together with one disk, and such a pod must join as a
-//! new member.
+//! The log itself records the voting members, and [`crate::members`] explains how they change. During a move, each
+//! "majority" in this module is a majority of both the old and the new members.
+//!
+//! A pod that returns with an empty disk has forgotten its promises. So a member is a pod together with one disk, and
+//! such a pod must join as a new member.
 //!
 //! # Invariants
 //! - At most one value is chosen per index. `Chosen` events come in order, once each, and are the same on all replicas.
@@ -91,8 +93,8 @@ pub struct Config {
     pub members: Members,
     /// How many disks each pod has lost. A pod without an entry has lost none.
     pub disks: BTreeMap<PodId, u32>,
-    /// How many members must accept an entry, clamped between a majority and all. Elections and reads always need a
-    /// majority.
+    /// An entry needs a quorum of at least this many members, or all if there are fewer. Elections and reads need only a
+    /// quorum.
     pub write_quorum: usize,
     pub timing: Timing,
     /// The memory limit for chosen entries that are kept so that a lagging peer can catch up without a snapshot.

@@ -68,6 +68,14 @@ impl Replica {
         Member { pod, disk: self.config.disks.get(&pod).copied().unwrap_or_default() }
     }
 
+    /// A fact about `member`: `own` for this replica, and the default for a member whose disk is lost.
+    pub(super) fn of_voter<T: Default>(&self, member: Member, own: T, of_peer: impl Fn(&Peer) -> T) -> T {
+        if member == self.config.me {
+            return own;
+        }
+        self.peers.iter().find(|peer| peer.id == member.pod && peer.voter).map(of_peer).unwrap_or_default()
+    }
+
     /// Updates the peer list from the members and learners. Call this whenever either may have changed.
     pub(super) fn follow_members(&mut self, now: Time) {
         let members = *self.log.members();

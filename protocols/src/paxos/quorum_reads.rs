@@ -76,7 +76,7 @@ impl Replica {
 
 /// Decides whether a quorum read can return. `answers` must hold at most one answer from each member.
 ///
-/// The majority is counted among the members that the newest log names, who may differ from those that the reader
+/// The quorum is counted among the members that the newest log names, who may differ from those that the reader
 /// asked. So a replacement disk does not count until it has become a member.
 #[must_use]
 pub fn judge(answers: &[(Member, ReadState)]) -> Verdict {
@@ -92,8 +92,9 @@ pub fn judge_among(answers: &[(Member, ReadState)], has_value: impl Fn(usize) ->
         return values.next().map_or(Verdict::Wait, |(index, _)| Verdict::Return(index));
     }
     let Some((_, newest)) = answers.iter().max_by_key(|(_, state)| state.log) else { return Verdict::Wait };
-    let counts = |member| newest.members.contains(member) || breaks::is("anybody-answers");
-    if answers.iter().filter(|(member, _)| counts(*member)).count() < newest.members.majority() {
+    let is_same =
+        |one: Member, other: Member| one == other || breaks::is("anybody-answers") && one.pod == other.pod;
+    if !newest.members.is_quorum(|member| answers.iter().any(|(by, _)| is_same(*by, member))) {
         return Verdict::Wait;
     }
     let current = values.filter(|(_, state)| state.holds_until(newest) >= newest.needs);

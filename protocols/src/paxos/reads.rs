@@ -95,19 +95,18 @@ impl Replica {
         self.pass_reads();
     }
 
-    /// Invariant: a ticket passes only when a majority, this replica included, has confirmed the ballot
-    /// in a round that began after the ticket was given out.
+    /// Invariant: a ticket passes only when a quorum has confirmed the ballot in a round that began after the ticket was
+    /// given out. The leader itself counts, since it would have stepped down after a higher promise.
     fn pass_reads(&mut self) {
+        let round_of = |member| self.of_voter(member, u64::MAX, |peer| peer.read);
+        let confirmed = if breaks::is("read-without-round") {
+            u64::MAX
+        } else {
+            self.log.members().reached(0, 0, round_of)
+        };
         let Role::Leader(leader) = &mut self.role else { return };
-        let reads = &mut leader.reads;
-        while let Some(round) = reads.in_flight.front() {
-            // The 1 counts the leader itself, which would have stepped down after a higher promise.
-            let confirmed = 1 + self.peers.iter().filter(|p| p.voter && p.read >= round.no).count();
-            if confirmed < self.log.members().majority() && !breaks::is("read-without-round") {
-                return;
-            }
+        while let Some(round) = leader.reads.in_flight.pop_front_if(|round| round.no <= confirmed) {
             self.out.events.extend((round.first..=round.last).map(|ticket| Event::Passed { ticket }));
-            reads.in_flight.pop_front();
         }
     }
 }

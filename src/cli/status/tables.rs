@@ -3,9 +3,10 @@
 use super::survey::{Asked, Survey};
 use super::{Holds, MODULES, Shard, holds, moves};
 use comfy_table::{CellAlignment, Table, presets};
+use kassa_client::http::Broken;
 use kassa_client::status::NoStatus;
 use kassa_contract::status::Status;
-use kassa_server::operator::builds;
+use kassa_server::operator::{builds, report};
 use std::collections::BTreeMap;
 
 fn table(header: &[&str]) -> Table {
@@ -45,6 +46,7 @@ pub fn pods(survey: &Survey) -> String {
         match answer {
             Ok(status) => table.add_row(pod_row(&statuses, status, url)),
             Err(NoStatus::Denied(_)) => table.add_row(["?", url, "denies access"]),
+            Err(NoStatus::Silent(Broken::TimedOut)) => table.add_row(["?", url, "late"]),
             Err(NoStatus::Silent(_) | NoStatus::Other(_)) => table.add_row(["?", url, "silent"]),
         };
     }
@@ -54,7 +56,10 @@ pub fn pods(survey: &Survey) -> String {
         let rows = |pods: Vec<u8>, state: &'static str| {
             pods.into_iter().map(move |pod| [pod.to_string(), "-".to_owned(), state.to_owned()])
         };
-        table.add_rows(rows(survey.only_heard(), "heard").chain(rows(survey.silent(), "silent")));
+        let (late, silent) = survey.silent().into_iter().partition(|&pod| report::is_heard(&statuses, pod));
+        table.add_rows(
+            rows(survey.only_heard(), "heard").chain(rows(late, "late")).chain(rows(silent, "silent")),
+        );
     }
     numbers(table, 7)
 }

@@ -2,6 +2,7 @@
 
 use super::Shard;
 use super::survey::{Asked, Survey};
+use kassa_client::http::Broken;
 use kassa_client::status::NoStatus;
 use kassa_contract::status::Status;
 use kassa_server::operator::findings::{Kind, of_silent, of_statuses};
@@ -14,6 +15,7 @@ pub fn problems(survey: &Survey, now_s: u64) -> Vec<String> {
         let what = match answer {
             Ok(_) => continue,
             Err(NoStatus::Denied(why)) => format!("{url} denies access: {why}"),
+            Err(NoStatus::Silent(Broken::TimedOut)) => format!("{url} did not answer in time"),
             Err(why @ (NoStatus::Silent(_) | NoStatus::Other(_))) => format!("{url} does not answer: {why}"),
         };
         findings.push(Kind::PodSilent.found(what));
@@ -65,7 +67,6 @@ mod tests {
     use super::super::newest;
     use super::super::tests::{pod, shard, survey};
     use super::*;
-    use kassa_client::http::Broken;
     use kassa_contract::status::PeerStatus;
 
     fn judge(survey: &Survey) -> String {

@@ -15,6 +15,7 @@ mod reads;
 mod replace;
 mod restored;
 mod rot;
+mod second_cluster;
 mod sizes;
 mod slow;
 mod stop;

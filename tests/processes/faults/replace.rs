@@ -254,7 +254,16 @@ fn without_a_majority_nothing_is_replaced_until_there_is_one() {
         (0..2).all(|one| waiting[one]["waited_s"].as_u64() > Some(5))
     });
     let (_, waiting) = known(&plan, 0);
-    assert!(waiting[1]["held_up"].as_str().unwrap().contains("while pod 1 is away"), "{waiting}");
+    assert!(waiting[1]["held_up"].as_str().unwrap().contains("`kassa recover"), "{waiting}");
+    let (code, said) = refused(&plan, LOST, 0);
+    assert!(
+        code == Some(3) && said.contains("Give a pod its disk back") && said.contains("`kassa recover"),
+        "{said}"
+    );
+    for command in ["status", "doctor"] {
+        let said = String::from_utf8(output(&mut plan.operate(0, &[command])).stdout).unwrap();
+        assert!(said.contains("can never get a leader again"), "{said}");
+    }
     // One of them was not lost after all.
     pods[1].kill();
     fs::remove_dir_all(plan.data(1)).unwrap();
@@ -290,4 +299,21 @@ fn it_is_refused_where_nothing_is_to_be_replaced() {
     pods[1].wait_ready();
     let (code, said) = refused(&plan, 1, 9);
     assert!(code == Some(3) && said.contains("no cluster at"), "{code:?} {said}");
+}
+
+#[test]
+fn a_pod_that_has_left_needs_no_refill() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 4, &["--set", "cluster.shards=1"]);
+    let mut pods = plan.start_all();
+    assert!(output(&mut plan.operate(0, &["scale", "3", "--wait"])).status.success());
+    pods[3].kill();
+    fs::remove_dir_all(plan.data(3)).unwrap();
+    pods[3] = plan.start(3);
+    eventually("the command ends by itself", || {
+        let replaced = output(&mut plan.operate(0, &["replace", "--pod", "3", "--seconds", "60"]));
+        String::from_utf8(replaced.stdout)
+            .unwrap()
+            .contains("pod 3 has left the cluster, and needs no refill")
+    });
 }

@@ -66,10 +66,8 @@ fn slow_and_well_again(ill: &[(u16, &str)]) {
         eventually("it leads nothing and stands aside", || led_by(&plan, SLOW) == 0 && is_aside(&plan));
         let (code, body) = ask(plan.http(SLOW), "POST", "/stock/add/0/1000000").unwrap();
         assert_eq!((code, field(&body, "code").as_str()), (503, "unavailable"), "{body}");
-        // It is up to date, so a rolling restart may go on.
-        for probe in ["/readyz", "/healthz"] {
-            assert_eq!(ask(plan.http(SLOW), "GET", probe).unwrap().0, 200, "{probe}");
-        }
+        let probes = ["/readyz", "/healthz"].map(|probe| ask(plan.http(SLOW), "GET", probe).unwrap().0);
+        assert_eq!(probes, [503, 200], "a load balancer must avoid the pod, and nothing must restart it");
         for pod in &mut pods {
             pod.make_ill("heal");
         }
@@ -106,6 +104,8 @@ fn a_pod_whose_disk_hangs_turns_clients_away() {
         let mut head = [0; 12];
         clients.iter().any(|client| client.peek(&mut head).is_ok() && head == *b"HTTP/1.1 503")
     });
+    let (code, body) = ask(plan.http(SLOW), "GET", "/readyz").unwrap();
+    assert!(code == 503 && body.contains("disk hangs"), "{body}");
 }
 
 #[test]

@@ -24,8 +24,9 @@ pub struct Counts {
     /// Disks that were lost. `replaced_disks` counts the new disks that joined.
     pub lost_disks: u32,
     pub replaced_disks: u32,
-    /// Zones whose disks were all destroyed.
+    /// Zones whose disks were all destroyed, and how many of them while a membership was joint.
     pub lost_zones: u64,
+    pub zones_lost_in_moves: u64,
     /// Runs that ended with a sale while a zone was down.
     pub sales_without_a_zone: u64,
     /// Events that were read from the feed, and audits that passed.

@@ -142,7 +142,11 @@ impl Formats {
     }
 
     fn has_entry(&self, shard: Shard, entry: &Entry) -> bool {
-        let Body::Commands(commands) = &entry.body else { return self.variants.suffice_for(entry) };
+        let commands = match &entry.body {
+            Body::Commands(commands) => commands,
+            Body::Members(members) => return !members.is_joint(),
+            Body::Lead(_) => return true,
+        };
         let has_variants = match shard.module {
             Module::Cluster => self.variants.suffice_for(&decode::<Vec<cluster::Command>>(commands)),
             Module::Payment => self.variants.suffice_for(&decode::<Vec<payment::Command>>(commands)),

@@ -300,6 +300,10 @@ impl Pod {
         !(self.inbox.is_empty() && self.own.is_empty() && self.reads.is_empty())
     }
 
+    pub const fn node(&self) -> Option<&Node> {
+        self.node.as_ref()
+    }
+
     pub fn status(&self) -> Option<Status> {
         self.node.as_ref().map(Node::status)
     }

@@ -107,6 +107,7 @@ struct Totals {
     reads_settled: u64,
     replaced_disks: u64,
     lost_zones: u64,
+    zones_lost_in_moves: u64,
     sales_without_a_zone: u64,
     upgrades: u64,
     feed_events: u64,
@@ -133,6 +134,7 @@ impl Totals {
         self.reads_settled += ran.counts.reads_settled;
         self.replaced_disks += u64::from(ran.counts.replaced_disks);
         self.lost_zones += ran.counts.lost_zones;
+        self.zones_lost_in_moves += ran.counts.zones_lost_in_moves;
         self.sales_without_a_zone += ran.counts.sales_without_a_zone;
         self.upgrades += u64::from(ran.counts.is_upgraded);
         self.feed_events += ran.counts.feed_events;
@@ -149,7 +151,7 @@ impl Totals {
         println!(
             "{} seeds, {} s of virtual time: {} operations, {} checkouts answered, {} effects of /v1 ({} expiries), {} refusals, {} repeats, \
              {} faults, {} crashes with several rounds unsynced, {} frames, {} copies of shards, {} followers gone quiet, {} reads settled by a quorum, \
-             {} disks replaced, {} zones destroyed, {} sales without a zone, {} levels raised, {} events of the feed, {} audits, {} restores, {} trims, {} events with trace {:016x}; {} histories checked \
+             {} disks replaced, {} zones destroyed ({} in a joint move), {} sales without a zone, {} levels raised, {} events of the feed, {} audits, {} restores, {} trims, {} events with trace {:016x}; {} histories checked \
              ({} undecided), {} sums; slowest seed {} took {} ms",
             self.seeds,
             self.virtual_us / 1_000_000,
@@ -167,6 +169,7 @@ impl Totals {
             self.reads_settled,
             self.replaced_disks,
             self.lost_zones,
+            self.zones_lost_in_moves,
             self.sales_without_a_zone,
             self.upgrades,
             self.feed_events,

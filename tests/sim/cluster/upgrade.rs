@@ -108,6 +108,14 @@ impl World {
         }
     }
 
+    /// Takes all of the operator's steps in one instant.
+    pub fn raise_at_once(&mut self) {
+        self.pods.iter_mut().for_each(|pod| (pod.build, pod.mark) = (Level::HIGHEST, Level::HIGHEST));
+        let running = (0..self.pods.len()).filter(|&pod| self.is_up(pod));
+        let marked = running.map(|pod| (pod_id(pod), self.pods[pod].disk_id)).collect();
+        self.raise(&marked);
+    }
+
     fn raise(&mut self, marked: &BTreeMap<PodId, DiskId>) {
         self.say(|| format!("the level is to be raised: {marked:?}"));
         // An upgrade does not wait for a pod that was scaled away and that the leader no longer counts as a

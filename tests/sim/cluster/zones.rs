@@ -2,12 +2,14 @@
 //! pods allow that. One zone is then killed for good: a pod must be able to restart, and the shop must sell.
 
 mod cases;
+mod moments;
 
 use crate::adapter::{ClientId, Input, Outcome, Request, Status};
 use crate::lost::OPERATOR;
 use crate::run::until;
 use crate::scenario::{REPLICAS, Scenario};
 use crate::world::{World, pod_id};
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op};
 use kassa_contract::status::{PlanStatus, ShardStatus};
@@ -66,6 +68,8 @@ impl World {
         if inside.is_empty() || !are_well || !self.can_lose(&inside) {
             return false;
         }
+        let is_joint = |status: Status| status.shards.iter().any(|shard| shard.joint.is_some());
+        self.counts.zones_lost_in_moves += u64::from(self.statuses().into_iter().any(is_joint));
         self.destroy_zone(pod, down_us);
         true
     }
@@ -82,9 +86,29 @@ impl World {
         }
     }
 
+    /// Whether the cluster promises to survive the loss of `pods`: they must be a minority of each shard's members, before and
+    /// after any move that is planned or under way.
+    fn can_lose(&self, pods: &[usize]) -> bool {
+        let nodes = || self.pods.iter().filter_map(|pod| pod.node());
+        let mut sets: Vec<Vec<u8>> = Vec::new();
+        for shard in self.statuses().into_iter().flat_map(|it| it.shards).filter(|it| !it.replicas.is_empty())
+        {
+            sets.extend(shard.joint.map_or_else(|| vec![shard.replicas], |(old, new)| vec![old, new]));
+        }
+        for plan in nodes().map(|node| node.shards().plan()) {
+            let wanted = plan.shards().values().map(|it| it.wanted.clone()).chain([plan.cluster_voters()]);
+            sets.extend(wanted.map(|wanted| wanted.iter().map(|pod| pod.0).collect()));
+        }
+        if nodes().any(|node| node.level() < Level::JOINT_MOVES) || sets.iter().any(|set| set.len() % 2 == 0)
+        {
+            return self.can_lose_in_single_steps(pods);
+        }
+        sets.iter().all(|set| 2 * set.iter().filter(|&&pod| pods.contains(&pod.into())).count() < set.len())
+    }
+
     /// Whether `pods` are a minority of each shard, in the view of every replica. A replica that is on its way counts,
     /// because its leader may be making it a member at this moment.
-    fn can_lose(&self, pods: &[usize]) -> bool {
+    fn can_lose_in_single_steps(&self, pods: &[usize]) -> bool {
         let statuses = self.statuses();
         let is_minority = |shard: &ShardStatus| {
             let is_same = |it: &ShardStatus| {

@@ -8,7 +8,7 @@
 //! - The leader must have led for two seconds. It may have been cut off before, and needs that time to hear which pods its peers
 //!   are connected to.
 //! - Every shard must have a majority of connected, complete replicas without the pod. Otherwise the old disk may be needed to
-//!   bring the shard back.
+//!   bring the shard back. Both the plan and the shard's [own log](super::survey) must show that.
 //! - Disks are replaced one at a time. The next replacement waits until the previous disk has been refilled. Only the disks
 //!   of one zone are refilled together.
 //!
@@ -18,6 +18,7 @@ use super::DiskRegistry;
 use crate::health::Pace;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
+use kassa_contract::request::NotReplaced;
 use kassa_contract::status::WaitingStatus;
 use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
@@ -53,6 +54,8 @@ struct Facts<'a> {
     voters: Vec<PodId>,
     disks: &'a Disks,
     plan: &'a Plan,
+    /// What the shards' own logs say about giving up a pod's disk.
+    by_members: &'a dyn Fn(PodId) -> Result<(), NotReplaced>,
 }
 
 /// Counts down to the automatic refill of each empty pod.
@@ -79,7 +82,7 @@ impl DiskRegistry {
         mut waiting: BTreeMap<PodId, Waiting>,
         shards: &mut Shards,
         pace: &Pace,
-        out: &RoundBuffer,
+        out: &mut RoundBuffer,
     ) {
         // Skip pods whose disk was just accepted: the runtime still reports them as waiting for a while.
         waiting.retain(|&pod, it| self.of(pod) != Some(it.disk));
@@ -89,9 +92,12 @@ impl DiskRegistry {
         let newcomer = waiting.iter().find(|(pod, _)| is_new(**pod)).map(|(&pod, it)| (pod, it.disk));
         waiting.retain(|&pod, _| plan.holds(pod));
         let linked = plan.pods().into_iter().filter(|&pod| out.is_up(pod));
-        let connected = linked.chain(pace.linked_to_others(now)).collect_tree();
+        let connected: BTreeSet<PodId> = linked.chain(pace.linked_to_others(now)).collect_tree();
+        let empty = waiting.keys().copied().filter(|pod| !connected.contains(pod)).collect_tree();
+        self.survey.ask(now, empty, shards, out);
+        let by_members = &|pod| self.survey.judge(pod, shards);
         let (leads, voters) = (shards.leads_cluster(), shards.voters());
-        let facts = Facts { leads, connected, voters, disks: &shards.cluster().disks, plan };
+        let facts = Facts { leads, connected, voters, disks: &shards.cluster().disks, plan, by_members };
         if let Some((pod, new)) = self.lost.judge(now, &waiting, &facts).or(newcomer) {
             let old = self.of(pod).unwrap_or(DiskId::NONE);
             shards.submit_to_cluster(Command::Replace { pod, old, new });
@@ -141,6 +147,10 @@ fn held_up(pod: PodId, facts: &Facts<'_>) -> Option<String> {
     if facts.connected.contains(&pod) {
         return Some("that one is connected: two pods were started with this number".to_owned());
     }
+    let by_members = (facts.by_members)(pod);
+    if matches!(by_members, Err(NotReplaced::NoQuorum { .. })) {
+        return Some("some of its shards have lost their quorum: see `kassa recover --help`".to_owned());
+    }
     let is_refilled =
         |other| other != pod && facts.disks.replaced().get(&other).is_some_and(|disk| !disk.whole);
     let may_overlap = |other| {
@@ -154,7 +164,9 @@ fn held_up(pod: PodId, facts: &Facts<'_>) -> Option<String> {
         return Some(format!("pod {} is refilled first", other.0));
     }
     let counts = |other| facts.connected.contains(&other) && !is_refilled(other);
-    let away = facts.plan.lacks_with_voters(pod, &facts.voters, counts)?;
+    let Some(away) = facts.plan.lacks_with_voters(pod, &facts.voters, counts) else {
+        return by_members.err().map(|_| "too few replicas of its shards answer".to_owned());
+    };
     let away: Vec<String> = away.iter().map(|pod| pod.0.to_string()).collect();
     Some(match away.as_slice() {
         [] => "there are too few replicas for a majority without it".to_owned(),
@@ -223,7 +235,8 @@ mod tests {
             }
             let (leads, connected) = (self.leads, self.connected.clone());
             let voters = self.plan.cluster_voters();
-            let facts = Facts { leads, connected, voters, disks: &self.disks, plan: &self.plan };
+            let (disks, plan) = (&self.disks, &self.plan);
+            let facts = Facts { leads, connected, voters, disks, plan, by_members: &|_| Ok(()) };
             self.lost.judge(self.now, &self.waiting, &facts).map(|(pod, _)| pod)
         }
 

@@ -10,17 +10,18 @@
 
 mod lost;
 mod refill;
+mod survey;
 
-pub use {lost::Waiting, refill::Refills};
+pub use {lost::Waiting, refill::Refills, survey::Survey};
 
 use crate::config::Config;
 use crate::io::RoundBuffer;
+use crate::shards::Shards;
 use kassa_contract::request::{NotReplaced, Op};
 use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId, Replacement, Shard};
 use kassa_protocols::tables::{Disk, State};
-use kassa_shop::cluster::Cluster;
 use kassa_shop::disks::Disks;
 use kassa_shop::plan::{Holding, Plan};
 use lost::LostDisks;
@@ -47,6 +48,7 @@ pub struct DiskRegistry {
     /// The disk replacements that the event loop has yet to fetch with `take_replaced`, to cut its links to the old disks.
     untaken: Vec<(PodId, Replacement)>,
     lost: LostDisks,
+    pub survey: Survey,
 }
 
 impl DiskRegistry {
@@ -56,8 +58,8 @@ impl DiskRegistry {
         let (me, replaced) = (config.me, config.replaced.clone());
         let (joined_as, lost) =
             (replaced.get(&me).copied(), LostDisks::new(config.timing.replace_lost_after));
-        let mut registry =
-            Self { me, first: config.disks.clone(), joined_as, replaced, untaken: Vec::new(), lost };
+        let (first, survey) = (config.disks.clone(), Survey::new(config.shards));
+        let mut registry = Self { me, first, joined_as, replaced, untaken: Vec::new(), lost, survey };
         registry.follow(&stored);
         registry.untaken.clear();
         registry
@@ -136,15 +138,17 @@ impl DiskRegistry {
         &self,
         pod: PodId,
         waiting: Option<DiskId>,
-        cluster: &Cluster,
+        shards: &Shards,
         out: &RoundBuffer,
     ) -> Result<Replace, NotReplaced> {
         let old = self.of(pod).ok_or(NotReplaced::UnknownPod(pod))?;
-        match (waiting.filter(|waiting| *waiting != old), cluster.disks.replaced().get(&pod)) {
+        match (waiting.filter(|waiting| *waiting != old), shards.cluster().disks.replaced().get(&pod)) {
             (None, Some(known)) if !known.whole => Ok(Replace::Done(known.replacement)),
             (_, _) if out.is_up(pod) => Err(NotReplaced::IsUp(pod)),
             (None, _) => Err(NotReplaced::NobodyWaits(pod)),
-            (Some(new), _) => Ok(Replace::Ask(Op::Replace { pod, old, new })),
+            (Some(new), _) => {
+                self.survey.judge(pod, shards).map(|()| Replace::Ask(Op::Replace { pod, old, new }))
+            }
         }
     }
 }

@@ -15,7 +15,7 @@ mod service;
 mod snapshot;
 mod tail;
 
-pub use replicated::{Coverage, Lag, Replicated, Snapshots};
+pub use replicated::{Coverage, Lag, MoveRules, Replicated, Snapshots};
 pub use service::{Requester, Service, Waiter};
 
 use crate::config::{Protocol, Setup};

@@ -4,7 +4,7 @@ use crate::io::{Counts, Effects};
 use bytes::Bytes;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
-use kassa_protocols::members::{Members, Presence};
+use kassa_protocols::members::{Members, Presence, Reconfiguration};
 use kassa_protocols::paxos::{self, Replica};
 use kassa_protocols::tables::{Change, Difference, State};
 use kassa_protocols::time::Time;
@@ -12,6 +12,16 @@ use kassa_shop::plan::Holding;
 
 /// A replica that lacks at most this many entries counts as caught up, since one round trip brings them.
 const LAG_MAX: u64 = 64;
+
+/// The facts about the whole cluster that decide how the members of a shard may change.
+pub struct MoveRules {
+    /// The pods that cannot wait for absent members.
+    pub leaving: Vec<PodId>,
+    /// Whether the cluster's level has joint memberships.
+    pub knows_joint: bool,
+    /// Whether any disk is being refilled.
+    pub is_refilling: bool,
+}
 
 /// This pod's replica of a Paxos shard. The trait lets the pod treat stock, payment and the cluster group alike.
 pub trait Replicated: Snapshots {
@@ -68,29 +78,37 @@ pub trait Replicated: Snapshots {
     /// The next set of voting members, one step closer to the set that the plan wants. `None` unless this pod leads and a change
     /// is possible.
     ///
-    /// A pod is added only if it has caught up and passes `is_ready`. The pods `leaving` cannot wait for absent members.
+    /// A pod is added only if it has caught up and passes `is_ready`.
     fn next_members(
         &self,
         now: Time,
-        leaving: &[PodId],
+        rules: &MoveRules,
         is_ready: &dyn Fn(Member) -> bool,
     ) -> Option<Members> {
         let replica = Some(self.replica()).filter(|replica| replica.is_leading())?;
-        let keeps_up = |member: Member| replica.keeps_up(now, member.pod) || breaks::is("joins-behind");
-        let may_join = |member| keeps_up(member) && (is_ready(member) || breaks::is("joins-without-orders"));
+        let (members, wanted) = (replica.members(), self.holding().members());
+        let has_log =
+            |pod| replica.keeps_up(now, pod) && replica.knows_members(pod) || breaks::is("joins-behind");
         // A pod that answers from a new disk does not make its lost disk present.
         let is_lost = |member: Member| member.disk < replica.member_of(member.pod).disk;
         let presence =
             |member| if is_lost(member) { Presence::Away } else { replica.presence(now, member.pod) };
-        let (members, wanted) = (replica.members(), self.holding().members());
-        let next = members.towards(&wanted, replica.member(), presence, may_join).or_else(|| {
-            let is_urgent = leaving.iter().any(|&pod| members.has_pod(pod) && !wanted.has_pod(pod));
-            is_urgent.then(|| members.with_successor(&wanted, replica.member(), presence, may_join))?
-        })?;
-        // Keep an unwanted member while the wanted ones lack a majority, as they may after the loss of a zone.
-        let present =
-            next.iter().filter(|&it| it == replica.member() || presence(it) == Presence::KeepsUp).count();
-        (present >= next.majority() || breaks::is("majority-removed")).then_some(next)
+        // A shard's size changes only in a refill. The cluster group's voters change all at once, unless a refill would then wait
+        // for a new voter that is away: that pod may be waiting for its own turn to be refilled.
+        let is_awaited = |member| !members.contains(member) && presence(member) == Presence::Away;
+        let may_resize =
+            self.shard() == Shard::CLUSTER && !(rules.is_refilling && wanted.iter().any(is_awaited));
+        let reconfiguration = Reconfiguration {
+            wanted,
+            leader: replica.member(),
+            presence: &presence,
+            has_caught_up: &|member| {
+                has_log(member.pod) && (is_ready(member) || breaks::is("joins-without-orders"))
+            },
+            is_urgent: rules.leaving.iter().any(|&pod| members.has_pod(pod) && !wanted.has_pod(pod)),
+            may_begin_joint: rules.knows_joint && (members.len() == wanted.len() || may_resize),
+        };
+        reconfiguration.next(members)
     }
 
     /// Whether this pod leads a shard that it is to leave, and a member that stays could take over now.
@@ -122,7 +140,8 @@ pub trait Replicated: Snapshots {
     /// What the replica still lacks. `None` if it has caught up.
     fn lag(&self) -> Option<Lag> {
         match self.replica().lacks() {
-            _ if self.is_learning() => Some(Lag::Records),
+            // A future voter of the cluster group may wait for another one that is down, and serves clients meanwhile.
+            _ if self.is_learning() && self.shard() != Shard::CLUSTER => Some(Lag::Records),
             None => Some(Lag::Unknown),
             Some(entries) => (entries > LAG_MAX).then_some(Lag::Entries(entries)),
         }

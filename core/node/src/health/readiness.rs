@@ -5,7 +5,7 @@
 //! a snapshot.
 //!
 //! A pod stays ready when a shard loses its leader. Otherwise all pods would become unready together, and a load balancer would
-//! have none left. A pod with a slow disk also stays ready. It turns clients away itself (`pace`), and nginx asks another pod.
+//! have none left.
 //!
 //! While a restarted pod applies the log entries that it has missed, its rounds take several times as long. So it turns clients
 //! away then, and declines a healthy leader's offer to take over a shard. It also turns clients away just after its start, while

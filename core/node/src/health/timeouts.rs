@@ -11,6 +11,7 @@ use crate::config::Timing;
 use crate::shards::Shards;
 use crate::wal::{SyncDelays, timeout_for};
 use kassa_protocols::breaks;
+use kassa_protocols::ids::PodId;
 use kassa_protocols::paxos::Replica;
 use kassa_protocols::time::{Span, Time};
 use smallvec::SmallVec;
@@ -64,14 +65,12 @@ impl Timeouts {
     }
 }
 
-/// How long the fastest peers take to answer that form a majority with `replica`. `None` if the replica needs no peer, or if too
-/// few are connected.
+/// How long the fastest peers take to answer that form a quorum with `replica`. `None` if too few are connected.
 fn majority_delay(replica: &Replica, pace: &Pace) -> Option<Span> {
     let members = replica.members();
-    let of_members =
-        pace.slowest_answers().filter(|(pod, _)| members.iter().any(|member| member.pod == *pod));
-    let mut delays: SmallVec<[Span; 8]> = of_members.map(|(_, answer)| answer).collect();
-    delays.sort_unstable();
-    let peers_needed = members.majority() - 1;
-    delays.get(peers_needed.checked_sub(1)?).copied()
+    let of_members = pace.slowest_answers().filter(|(pod, _)| members.has_pod(*pod));
+    let delays: SmallVec<[(PodId, Span); 8]> = of_members.chain([(replica.member().pod, Span(0))]).collect();
+    let answers_within = |pod, limit| delays.iter().any(|&(of, delay)| of == pod && delay <= limit);
+    let limits = delays.iter().map(|&(_, delay)| delay);
+    limits.filter(|&limit| members.is_quorum(|member| answers_within(member.pod, limit))).min()
 }

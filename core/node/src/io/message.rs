@@ -106,6 +106,9 @@ pub enum Message {
     ReadPosition { id: CallId, op: Op },
     /// The answer to `ReadPosition`.
     Position { id: CallId, position: Box<(Member, paxos::ReadState)> },
+    /// This cluster has formed beside an older one, to which the named pod belongs, and must stop serving. Like `Operator`, this
+    /// never reaches the node.
+    SecondCluster(PodId),
 }
 
 impl Message {
@@ -132,6 +135,7 @@ impl Message {
             Self::Read { .. } | Self::ReadAnswer { .. } | Self::Leads(_) | Self::Refilling(_) => return None,
             Self::Ping { .. } | Self::Pong(_) | Self::Timelines(_) | Self::Synced { .. } => return None,
             Self::Acks(_) | Self::ReadPosition { .. } | Self::Position { .. } => return None,
+            Self::SecondCluster(_) => return None,
             Self::Operator(_) | Self::Failed(_) | Self::Clock { .. } | Self::Silent(_) => return None,
         };
         Some(Shard { module, no })

@@ -2,7 +2,7 @@
 //!
 //! The cluster group holds the plan ([`kassa_shop::plan`]). A pod that should hold a shard begins an empty replica as a
 //! *learner*. It gets the shard's log, and a snapshot if the log is too short. Once the learner has caught up, the leader makes
-//! it a member, and removes unwanted members one at a time ([`kassa_protocols::members`]).
+//! it a member in place of an unwanted one ([`kassa_protocols::members`]).
 //!
 //! A removed pod keeps its replica until it has learned of its removal, and until a majority of the members has its edits of
 //! carts. Then it reports that it has left, and clears its tables. A new disk gets its shards in the same way.

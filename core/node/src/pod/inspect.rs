@@ -87,9 +87,9 @@ impl Node {
     /// The operation that replaces the disk of `pod` with `waiting`, the disk of an empty pod.
     ///
     /// # Errors
-    /// If there is nothing to replace, or nothing to replace it with.
+    /// If there is nothing to replace, or nothing to replace it with, or if a shard may need the old disk.
     pub fn replace(&self, pod: PodId, waiting: Option<DiskId>) -> Result<Replace, NotReplaced> {
-        self.disks.replace(pod, waiting, self.shards.cluster(), &self.out)
+        self.disks.replace(pod, waiting, &self.shards, &self.out)
     }
 
     /// How far each pod's disk got in each run of its process, as far as this pod knows. Pods compare these histories to detect a
@@ -178,6 +178,7 @@ impl Node {
             reads_settled: self.router.reads_settled(),
             disks: self.refills.status(&self.disks, &self.shards),
             waiting: self.disks.waiting(),
+            without_quorum: self.disks.survey.without_quorum(&self.shards),
             plan: PlanStatus { left_to_move, deciding, shards: self.config.shards, ..plan.status() },
             level: self.level(),
             backup_ms: self.shards.cluster().backup.map(|time| time.0),

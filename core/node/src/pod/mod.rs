@@ -4,7 +4,7 @@ pub mod inspect;
 mod start;
 
 use crate::config::Config;
-use crate::disks::{DiskRegistry, Refills};
+use crate::disks::{DiskRegistry, Refills, Survey};
 use crate::health::handover::prefer_leaders;
 use crate::health::{Pace, Readiness, Rest, Timeouts};
 use crate::io::RoundBuffer;
@@ -58,7 +58,7 @@ impl Node {
             }
             Input::Link { peer, up } => self.handle_link(now, peer, up),
             Input::Waiting(waiting) => {
-                self.disks.handle_waiting(now, waiting, &mut self.shards, &self.pace, &self.out)
+                self.disks.handle_waiting(now, waiting, &mut self.shards, &self.pace, &mut self.out)
             }
             Input::Raise { level, marked } => self.raise_level(level, &marked),
             Input::Written(position) => self.wal.handle_written(position),
@@ -274,6 +274,7 @@ impl Node {
                 self.route(now, |router, pod| router.handle_response(pod, from, id, stamp, response));
             }
             Read { id, op, .. } => shards.handle_read(from, id, &op, out),
+            ReadAnswer { id, shown } if Survey::has_asked(id) => self.disks.survey.record(now, id, &shown),
             ReadAnswer { id, shown } => {
                 self.route(now, |it, pod| it.handle_read_answer(pod, from, id, *shown))
             }
@@ -313,7 +314,7 @@ impl Node {
             }
             Synced { run, position } => self.rollback.handle_synced(from, run, position),
             Clock { wall, latest } => shards.handle_clock(now, from, wall, latest),
-            Operator(_) | Failed(_) => {}
+            Operator(_) | Failed(_) | SecondCluster(_) => {}
         }
         if let Some(shard) = touched {
             self.shards.touch(shard, &mut self.out);

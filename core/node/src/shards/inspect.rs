@@ -6,6 +6,7 @@ use crate::group::{META, Replicated};
 use crate::io::{Counts, Routes};
 use kassa_contract::status::{Cost, Locks, ShardStatus, Status};
 use kassa_protocols::ids::Module;
+use kassa_protocols::members::Members;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::checkout::coordinator::Coordinator;
 use kassa_shop::machine::Sharded;
@@ -41,10 +42,12 @@ impl Shards {
             }
             Module::Cluster | Module::Order => None,
         };
+        let (members, pods) = (replica.members(), |of: &Members| of.iter().map(|it| it.pod.0).collect());
         ShardStatus {
             module: shard.module.to_string(),
             shard: shard.no.0,
-            replicas: replica.members().iter().map(|member| member.pod.0).collect(),
+            replicas: pods(members),
+            joint: members.is_joint().then(|| (pods(&members.old_half()), pods(&members.new_half()))),
             leader: replica.leader().map(|pod| pod.0),
             behind: routes.leader(shard).is_some() && self.lag(shard).is_some(),
             ballot: replica.ballot().to_string(),

@@ -4,7 +4,7 @@ use super::carts::{self, CartShard};
 use super::cluster::ClusterShard;
 use super::{BackfillPacer, Clock, ExpiryPacer, PaymentShard, ShardMap, Shards, StockShard};
 use crate::config::{Config, Protocol, Setup};
-use crate::group::{Group, META, Meta, Replicated, Service};
+use crate::group::{Group, META, Meta, MoveRules, Replicated, Service};
 use crate::io::{RoundBuffer, Routes};
 use kassa_contract::level::Level;
 use kassa_protocols::breaks;
@@ -114,19 +114,23 @@ impl Shards {
 
     /// In each shard that this pod leads, takes the next step towards the members that the plan wants.
     pub fn change_members(&mut self, now: Time, out: &RoundBuffer) {
-        // From a join until the removal that follows, one zone may have half of the members. A leader cannot remove itself, so it
-        // leaves the join to its successor.
+        // From a join until the removal that follows, a shard has the most to lose from a failure. A leader cannot remove itself, so
+        // it leaves the join to its successor.
         let has_zones = self.plan().has_zones() && !breaks::is("leaving-leader-adds");
         let may_add = |group: &dyn Replicated| !(has_zones && group.is_about_to_hand_over(now));
-        let leaving: Vec<_> = self.plan().known().filter(|&pod| self.plan().cannot_wait(pod)).collect();
+        let rules = MoveRules {
+            leaving: self.plan().known().filter(|&pod| self.plan().cannot_wait(pod)).collect(),
+            knows_joint: self.level() >= Level::JOINT_MOVES || breaks::is("joint-before-its-level"),
+            is_refilling: self.cluster().disks.replaced().values().any(|disk| !disk.whole),
+        };
         for group in self.groups_mut().filter(|group| group.shard().module != Module::Payment) {
-            if let Some(next) = group.next_members(now, &leaving, &|_| may_add(group)) {
+            if let Some(next) = group.next_members(now, &rules, &|_| may_add(group)) {
                 group.step(&|replica| _ = replica.change(now, next));
             }
         }
         let fetching = self.payment.values().filter(|payment| payment.carts.replica.fetches()).count();
         for payment in self.payment.values_mut() {
-            payment.change_members(now, fetching, &leaving, may_add(payment.service.group()));
+            payment.change_members(now, fetching, &rules, may_add(payment.service.group()));
             payment.share_members(now, out);
         }
         let fetched = self.payment.values_mut().map(|payment| &mut payment.carts.fetched);

@@ -100,9 +100,9 @@ impl Shards {
     pub const fn plan(&self) -> &Plan {
         &self.cluster().plan
     }
-    /// The cluster group's members. A pod that joined later knows none until they first change.
+    /// The cluster group's members, or the old ones while they change. A pod that joined later knows none until they first change.
     pub fn voters(&self) -> Vec<PodId> {
-        self.cluster.service.group().replica().members().iter().map(|member| member.pod).collect()
+        self.cluster.service.group().replica().members().old_half().iter().map(|member| member.pod).collect()
     }
     pub const fn leads_cluster(&self) -> bool {
         self.cluster.service.is_leading()

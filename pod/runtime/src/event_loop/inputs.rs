@@ -94,6 +94,7 @@ impl EventLoop {
                 match &messages[..] {
                     [Message::Operator(body)] => self.handle.board().deliver_mail(from, body.clone()),
                     [Message::Failed(why)] => drop(self.failures.insert(from, (Instant::now(), why.clone()))),
+                    [Message::SecondCluster(by)] => self.fail_probation(*by),
                     _ => return Some(Input::Frame { from, messages }),
                 }
                 None
@@ -101,6 +102,7 @@ impl EventLoop {
             Admitted::Link { peer, up } => {
                 if up {
                     hit("link.up");
+                    self.tell_of_failed_probation(peer);
                 } else {
                     // Tell the links how far each pod is known to have synced its log. If the peer reconnects, the handshake uses
                     // that to check that its disk has lost nothing that it acknowledged.

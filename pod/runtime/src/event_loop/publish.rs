@@ -35,6 +35,7 @@ impl EventLoop {
         // Record the cluster level on this disk, if it is not there yet. `kassa upgrade` normally does that, but skips pods that
         // have left the cluster and still run.
         self.mark(self.node.level());
+        self.judge_foreign_peers();
         let status = self.status();
         self.event_log.log_changes(&status);
         if self.event_log.readiness_changed(&status) {
@@ -64,7 +65,9 @@ impl EventLoop {
 
     /// The node's status, completed with what only the runtime knows: costs, certificate, refused peers and build.
     fn status(&self) -> Status {
-        let (sent, status) = (self.links.sent(), self.node.status());
+        let (sent, mut status) = (self.links.sent(), self.node.status());
+        status.not_ready.splice(..0, self.failed_probation());
+        status.foreign = self.links.foreign().into_iter().map(|pod| pod.0).collect();
         let cost = Cost {
             frames: sent.frames,
             messages: sent.messages,

@@ -1,12 +1,13 @@
 //! Every key of a pod's configuration: its default, what it may be, and what it means.
 
 use super::parsers::{
-    ALL, OptionalZone, address, boolean, choice, millis, names, number, number_or_all, object_name, path,
-    peers, pod, seconds, url, url_template, zone,
+    ALL, OptionalZone, address, boolean, choice, cluster_id, millis, names, number, number_or_all,
+    object_name, path, peers, pod, seconds, url, url_template, zone,
 };
 use super::retired::{DIAL_MAX_MS, ELECTION_MS, RetiredLimits};
 use clap::builder::TypedValueParser;
 use clap::{ArgAction, Parser};
+use kassa_fabric::formed::ClusterId;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::members::REPLICAS_MAX;
 use kassa_runtime::stores::SHARDS_MAX;
@@ -117,6 +118,13 @@ pub struct Config {
     /// intact. Leave enough time to notice a pod that was started with the wrong directory. 0 means never
     #[arg(long = "cluster.replace_lost_after_s", default_value = "0", value_parser = seconds(0..=86_400))]
     pub replace_lost_after: Duration,
+    /// With an empty disk, this pod waits for the existing cluster, and never forms a new one. Set it on every pod once the
+    /// cluster has formed
+    #[arg(long = "cluster.join_only", default_value = "false", action = ArgAction::Set, value_parser = boolean)]
+    pub join_only: bool,
+    /// The id of this pod's cluster, to let it serve again after it has met an older cluster. The pod's log names the id
+    #[arg(long = "cluster.confirm", value_parser = cluster_id)]
+    pub confirm: Option<ClusterId>,
 
     /// How payment is replicated. paxos: a majority accepts each write, and the leader answers reads. quorum:
     /// `stock.write_quorum` replicas accept each write, and any majority answers reads of users. Cannot change once the cluster

@@ -3,6 +3,7 @@
 pub use kassa_startup::parsers::{address, millis, number, path, seconds};
 
 use kassa_contract::zone::Zone;
+use kassa_fabric::formed::ClusterId;
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 
@@ -28,6 +29,11 @@ pub fn choice<const N: usize>(of: [&'static str; N]) -> impl Fn(&str) -> Result<
 
 pub fn boolean(text: &str) -> Result<bool, &'static str> {
     text.parse().map_err(|_| "is not true or false")
+}
+
+pub fn cluster_id(text: &str) -> Result<ClusterId, &'static str> {
+    let id = u128::from_str_radix(text, 16).ok().filter(|_| text.len() == 32);
+    id.map(ClusterId).ok_or("is not a cluster's id of 32 hexadecimal digits")
 }
 
 pub fn names(text: &str) -> Result<String, &'static str> {

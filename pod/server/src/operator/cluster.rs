@@ -2,7 +2,7 @@
 
 use super::metrics::Sources;
 use super::otlp;
-use super::peers::{Json, Peers, json};
+use super::peers::{Json, Peers, ReceivedQuestion, json};
 use super::report::Report;
 use super::trace::{Marked, Trace, steps_of};
 use super::vitals::Vitals;
@@ -37,6 +37,7 @@ const DIRECT_WAIT: Duration = Duration::from_millis(200);
 /// search three times.
 const MARKS_DIRECT_WAIT: Duration = Duration::from_millis(900);
 const INSPECT_PAUSE: Duration = Duration::from_millis(10);
+const INSPECTIONS_WAITING_MAX: usize = 64;
 const GATHER_EVERY: Duration = Duration::from_millis(250);
 /// The search for a request's trace events starts this long before the request reached this pod, because nginx may have tried
 /// another pod first.
@@ -86,16 +87,35 @@ impl Cluster {
         tokio::join!(self.answer_peers(), self.keep_traces(collector), self.vitals.follow());
     }
 
+    /// Under load, the search for a slow request's trace waits for the event loop. Reports and other pods' answers must not queue
+    /// behind such a search, or a pod that sells would seem silent.
     async fn answer_peers(&self) {
         let mut mail = self.sources.handle.board().open_mailbox();
-        while let Some((by, bytes)) = mail.recv().await {
-            if let Some(asked) = self.peers.receive(by, &bytes)
-                && let Some(question) = asked.question()
-                && let Some(answer) = self.answer(question).await
-            {
+        let (inspections, mut waiting) = tokio::sync::mpsc::channel(INSPECTIONS_WAITING_MAX);
+        let reply = async |asked: ReceivedQuestion, question| {
+            if let Some(answer) = self.answer(question).await {
                 self.peers.answer(asked, answer);
             }
-        }
+        };
+        let sort = async {
+            while let Some((by, bytes)) = mail.recv().await {
+                let Some(asked) = self.peers.receive(by, &bytes) else { continue };
+                match asked.question() {
+                    // If too many wait, the question is lost, as on a link that is down.
+                    Some(slow @ (Question::Marks { .. } | Question::Locate(_))) => {
+                        drop(inspections.try_send((asked, slow)))
+                    }
+                    Some(question) => reply(asked, question).await,
+                    None => {}
+                }
+            }
+        };
+        let inspect = async {
+            while let Some((asked, question)) = waiting.recv().await {
+                reply(asked, question).await;
+            }
+        };
+        tokio::join!(sort, inspect);
     }
 
     /// Runs `look` on the event loop. Calls run one at a time and with a pause, so that operators cannot starve sales.

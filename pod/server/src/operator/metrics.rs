@@ -59,6 +59,8 @@ impl Collector for Sources {
             checkouts(page, &figures, *self.handle.board().answers.lock());
             shards(page, &figures);
             zones(page, &figures.status.zones);
+            let foreign = figures.status.foreign.len();
+            page.value("kassa_foreign_peers", "Configured peers that belong to another cluster", foreign);
             self.work(page, &figures, published.elapsed());
         }
         self.disk(page);

@@ -2,7 +2,7 @@
 
 use super::builds::{self, Builds};
 use super::findings::{self, Finding};
-use super::report::{Disk, HISTORY_S, Report, Sales, last_backup, planner, silent};
+use super::report::{Disk, HISTORY_S, Report, Sales, is_heard, last_backup, planner, silent};
 use kassa_contract::status::{Move, Status};
 use kassa_contract::zone::{Zone, ZoneStatus};
 use serde::Serialize;
@@ -57,7 +57,12 @@ impl Overview {
         let silent = silent(&statuses).into_iter().map(|pod| {
             let is_empty =
                 statuses.iter().flat_map(|status| &status.waiting).any(|waiting| waiting.pod == pod);
-            Pod { pod, state: if is_empty { "empty disk" } else { "down" }, figures: None }
+            let state = match is_heard(&statuses, pod) {
+                true => "late",
+                false if is_empty => "empty disk",
+                false => "down",
+            };
+            Pod { pod, state, figures: None }
         });
         let mut pods: Vec<Pod> = answering.chain(silent).collect();
         pods.sort_by_key(|it| it.pod);

@@ -148,6 +148,12 @@ pub fn silent(statuses: &[&Status]) -> BTreeSet<u8> {
     known.filter(|&pod| statuses.iter().all(|status| status.pod != pod)).collect_tree()
 }
 
+/// Whether the messages of `pod` reach a pod that has answered. If so, a [`silent`] pod is late, and not down.
+#[must_use]
+pub fn is_heard(statuses: &[&Status], pod: u8) -> bool {
+    statuses.iter().any(|status| status.hears(pod))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -15,7 +15,7 @@ use hyper::header::CONTENT_TYPE;
 use kassa_api::problem::{Code, Problem};
 use kassa_api::{REQUEST_WAIT, health, outcome};
 use kassa_contract::level::Level;
-use kassa_contract::request::{Op, Outcome, Request, Scale};
+use kassa_contract::request::{NotReplaced, Op, Outcome, Refusal, Request, Scale};
 use kassa_contract::status::Status;
 use kassa_protocols::ids::{OpId, PodId};
 use kassa_runtime::Handle;
@@ -23,11 +23,13 @@ use kassa_runtime::metrics::PodMetrics;
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tracing::info;
 
 /// The event loop publishes its metrics several times a second. After this long without any, the loop counts as hung.
 const SILENCE_MAX: Duration = Duration::from_millis(1_500);
+const SURVEY_WAIT: Duration = Duration::from_secs(2);
+const SURVEY_POLL: Duration = Duration::from_millis(50);
 
 pub fn operators(cluster: Arc<Cluster>) -> Router {
     let sources = cluster.sources.clone();
@@ -219,7 +221,7 @@ pub(super) async fn replace(
     Path(pod): Path<String>,
 ) -> Result<Response, Problem> {
     let number = pod_of(&pod)?;
-    let answer = match handle.replace(PodId(number), REQUEST_WAIT).await {
+    let answer = match replace_once_surveyed(&handle, PodId(number)).await {
         Outcome::Unknown => Err(Problem::new(
             Code::OutcomeUnknown,
             "the outcome was not known in time: ask again, the disk is replaced only once",
@@ -230,4 +232,18 @@ pub(super) async fn replace(
     };
     info!(pod = number, answered = code_of(&answer), "an operator asked for a pod's disk to be replaced");
     answer
+}
+
+/// Gives the replicas a moment to confirm that their shards can do without the disk, as just after the empty pod has started.
+async fn replace_once_surveyed(handle: &Handle, pod: PodId) -> Outcome {
+    let began = Instant::now();
+    loop {
+        let outcome = handle.replace(pod, REQUEST_WAIT).await;
+        let is_unconfirmed =
+            matches!(outcome, Outcome::Refused(Refusal::NotReplaced(NotReplaced::Unconfirmed(_))));
+        if !is_unconfirmed || began.elapsed() >= SURVEY_WAIT {
+            return outcome;
+        }
+        tokio::time::sleep(SURVEY_POLL).await;
+    }
 }

@@ -10,6 +10,7 @@
 
 use crate::operator::Cluster;
 use futures_util::future::join_all;
+use kassa_contract::status::ShardStatus;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_runtime::Handle;
@@ -57,8 +58,7 @@ pub async fn depends_on_this_pod(handle: &Handle, cluster: &Cluster, stopped: St
     let status = &figures.status;
     let look = async |pod, up| (pod, look_at(PodId(pod), up, &figures, cluster).await);
     let peers = join_all(status.peers.iter().map(|peer| look(peer.pod, peer.up))).await;
-    let shards = status.shards.iter().map(|shard| &shard.replicas[..]);
-    reason(status.pod, shards, &peers.into_iter().collect_tree(), stopped)
+    reason(status.pod, &status.shards, &peers.into_iter().collect_tree(), stopped)
 }
 
 async fn look_at(pod: PodId, up: bool, figures: &PodMetrics, cluster: &Cluster) -> Peer {
@@ -74,14 +74,8 @@ async fn look_at(pod: PodId, up: bool, figures: &PodMetrics, cluster: &Cluster) 
     }
 }
 
-/// Explains why pod `me` must keep running, or returns `None` if it may stop. `shards` has the member pods of each shard that
-/// `me` holds.
-fn reason<'a>(
-    me: u8,
-    shards: impl Iterator<Item = &'a [u8]>,
-    peers: &BTreeMap<u8, Peer>,
-    stopped: Stopped,
-) -> Option<String> {
+/// Explains why pod `me` must keep running, or returns `None` if it may stop. `shards` are those that `me` holds.
+fn reason(me: u8, shards: &[ShardStatus], peers: &BTreeMap<u8, Peer>, stopped: Stopped) -> Option<String> {
     if !peers.values().any(|peer| matches!(peer, Peer::Ready | Peer::NotReady)) {
         return None;
     }
@@ -94,14 +88,14 @@ fn reason<'a>(
         Peer::Stopped | Peer::Down => Some("is down"),
     };
     let (mut depending, mut awaited) = (0, BTreeMap::new());
-    for members in shards.filter(|members| members.contains(&me)) {
-        let majority = members.len() / 2 + 1;
-        let others: Vec<u8> = members.iter().copied().filter(|&pod| pod != me).collect();
-        let running = others.iter().filter(|&&pod| !matches!(peer(pod), Peer::Stopped | Peer::Down)).count();
-        let missing: Vec<_> = others.iter().filter_map(|&pod| Some((pod, awaited_because(pod)?))).collect();
-        if others.len() >= majority && running + 1 >= majority && others.len() - missing.len() < majority {
+    for shard in shards {
+        let has_quorum = shard.is_quorum(|pod| pod == me || !matches!(peer(pod), Peer::Stopped | Peer::Down));
+        let has_quorum_without = shard.is_quorum(|pod| pod != me && awaited_because(pod).is_none());
+        let survives_a_loss = shard.is_quorum(|pod| pod != me);
+        if shard.replicas.contains(&me) && survives_a_loss && has_quorum && !has_quorum_without {
+            let others = shard.replicas.iter().copied().filter(|&pod| pod != me);
             depending += 1;
-            awaited.extend(missing);
+            awaited.extend(others.filter_map(|pod| Some((pod, awaited_because(pod)?))));
         }
     }
     let awaited: Vec<String> = awaited.iter().map(|(pod, why)| format!("pod {pod} {why}")).collect();
@@ -116,9 +110,20 @@ mod tests {
     /// Returns the pods that pod 1 waits for, and why, given one shard on the pods `members`. `others` has the states of the
     /// pods 0, 2, 3, …
     fn awaited(members: &[u8], others: &[Peer], stopped: Stopped) -> Option<String> {
+        awaited_in(ShardStatus { replicas: members.to_vec(), ..ShardStatus::default() }, others, stopped)
+    }
+
+    fn awaited_in(shard: ShardStatus, others: &[Peer], stopped: Stopped) -> Option<String> {
         let peers = (0..).filter(|&pod| pod != 1).zip(others.iter().copied()).collect();
-        let reason = reason(1, [members].into_iter(), &peers, stopped)?;
-        Some(reason.split_once(": ").unwrap().1.to_owned())
+        Some(reason(1, &[shard], &peers, stopped)?.split_once(": ").unwrap().1.to_owned())
+    }
+
+    #[test]
+    fn a_moving_shard_needs_the_members_that_stay_while_a_zone_is_down() {
+        let joint = Some((vec![0, 1, 2], vec![0, 1, 3]));
+        let moving = ShardStatus { replicas: vec![0, 1, 2, 3], joint, ..ShardStatus::default() };
+        let awaited = awaited_in(moving, &[Ready, Down, Down], Stopped::ComesBack);
+        assert_eq!(awaited.as_deref(), Some("pod 2 is down, pod 3 is down"));
     }
 
     #[test]

@@ -26,16 +26,18 @@ use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
 use kassa_runtime::Handle;
-use kassa_runtime::clock::span;
+use kassa_runtime::clock::{span, wall};
 use kassa_runtime::event_loop::Directory;
 use kassa_runtime::failpoint;
 use kassa_runtime::faults::Faults;
 use kassa_runtime::handle::Event;
+use kassa_runtime::probation::Probation;
 use kassa_runtime::recovered::Recovered;
+use kassa_runtime::stores::lacks_room;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tracing::info;
+use tracing::{info, warn};
 
 /// Everything that a pod needs to start.
 pub struct Start {
@@ -76,6 +78,14 @@ impl Start {
             Some(formed) => formed,
             None => self.form(&hello, &mut pod.identity).await?,
         };
+        if config.confirm == Some(formed.cluster) {
+            self.record(Probation::Confirmed)?;
+        } else if let Some(other) = config.confirm {
+            warn!(
+                "`cluster.confirm` has no effect: it names {other}, and this pod's cluster is {}",
+                formed.cluster
+            );
+        }
         let founding_level = Level::of_founders(formed.disks.values());
         pod.identity.mark(&config.data, founding_level).map_err(identity_failure)?;
         let (node_config, clock) = (node_config(config, &formed, self.limits.node), self.handle.clock());
@@ -120,12 +130,23 @@ impl Start {
         let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config))
             .sparing(config.further_peers.keys().copied().collect_tree())
             .after_asking(self.network.peers.keys().copied().filter(|_| config.zone.is_some()));
+        let forming = if config.join_only { forming.only_joining() } else { forming };
         let formed = meet(&self.fabric, forming, self.network.clone(), report(&self.handle)).await;
+        if formed.times_replaced(config.pod) == 0 {
+            self.record(Probation::Since(wall().0 / 1_000))?;
+        }
         identity.formed = Some(formed.clone());
         identity.persist(&config.data).map_err(identity_failure)?;
         failpoint::hit("start.formed");
         info!(cluster = %formed.cluster, "{}", formed.news(config.pod));
         Ok(formed)
+    }
+
+    fn record(&self, probation: Probation) -> Result<(), fail::Failure> {
+        let data = &self.config.data;
+        probation
+            .write(data)
+            .map_err(|error| fail::disk(format!("{}: {error}", data.display()), lacks_room(&error)))
     }
 
     /// Asks the other pods whether this disk has lost writes that they know of, as when it was restored from an old copy. If so,

@@ -73,6 +73,7 @@ impl Script {
                 world.link(one, other, name == "join");
                 world.link(other, one, name == "join");
             }
+            "move_jointly" => world.moves_jointly = true,
             "hold" => world.auto_sync = false,
             "sync" => {
                 let pod = pod(args)?;
@@ -111,7 +112,7 @@ impl Script {
                     world.wanted.push(PodId(pod.parse()?));
                 }
             }
-            // `pod hears…`: it changes the members by one, if it may, and these accept that.
+            // `pod hears…`: it takes the next step to the wanted members, if it may, and these accept that.
             "change" => {
                 let owner = pod(args)?;
                 world.change(owner);

@@ -47,7 +47,7 @@ fn play(seed: u64) {
     let (n, members) = *[(3, 3), (4, 3), (5, 3), (5, 5)].choose(rng).expect("not empty");
     let mut world = World::new(n, members);
     world.settle();
-    world.auto_sync = false;
+    (world.auto_sync, world.moves_jointly) = (false, seed % 4 < 3);
     let pods = world.ids();
     let mut next = 1;
     for _ in 0..STEPS {

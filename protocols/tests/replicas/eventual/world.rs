@@ -8,7 +8,7 @@ use crate::eventual::union::{Union, items_of};
 use bytes::Bytes;
 use kassa_protocols::eventual::{Config, Durable, Event, Item, Message, Record, Replica, Timing};
 use kassa_protocols::ids::{Ballot, Member, Module, OpId, PodId, Shard};
-use kassa_protocols::members::{Members, Presence};
+use kassa_protocols::members::{Members, Presence, Reconfiguration};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
@@ -80,6 +80,7 @@ pub struct World {
     up: BTreeSet<(PodId, PodId)>,
     /// Whether disks are done at once.
     pub auto_sync: bool,
+    pub moves_jointly: bool,
     /// Whether digests are counted anew at every step.
     pub checks_digests: bool,
     /// What owners acknowledged with a majority: in every later owner's union.
@@ -126,6 +127,7 @@ impl World {
             links: BTreeMap::new(),
             up: BTreeSet::new(),
             auto_sync: true,
+            moves_jointly: false,
             checks_digests: true,
             acknowledged: Vec::new(),
             wanted: wanted.clone(),
@@ -229,16 +231,12 @@ impl World {
             Event::Durable { seq } => {
                 let (op, ballot) = self.pods[&pod].edits[&seq];
                 let with_majority = self.replica(pod).reaches_majority();
-                let on_disk = self.disks_with(pod, op);
                 assert!(
                     self.pods[&pod].on_disk.contains(&op),
                     "{pod} acknowledged what is not on its own disk"
                 );
                 if with_majority {
-                    assert!(
-                        on_disk >= self.members(pod).majority(),
-                        "{pod} acknowledged what no majority has on disk"
-                    );
+                    assert!(self.is_on_quorum(pod, op), "{pod} acknowledged what no majority has on disk");
                     self.acknowledged.extend(ballot.map(|ballot| (ballot, op)));
                     for (other, state) in &self.pods {
                         let owning = state.replica.as_ref().and_then(Replica::owning);
@@ -275,10 +273,10 @@ impl World {
         }
     }
 
-    /// The members whose disks hold an edit; lost ones count for a pod that has not been told that they are.
-    fn disks_with(&self, pod: PodId, op: OpId) -> usize {
-        let told = |member: &Member| self.pods[&pod].told.get(&member.pod).copied().unwrap_or_default();
-        let holds = |member: &Member| {
+    /// Whether the disks of a quorum hold an edit; lost ones count for a pod that has not been told that they are.
+    fn is_on_quorum(&self, pod: PodId, op: OpId) -> bool {
+        let told = |member: Member| self.pods[&pod].told.get(&member.pod).copied().unwrap_or_default();
+        let holds = |member: Member| {
             let state = &self.pods[&member.pod];
             if member.disk == state.disk && !state.waits {
                 state.on_disk.contains(&op)
@@ -286,7 +284,7 @@ impl World {
                 told(member) == member.disk && state.on_lost_disks.contains(&op)
             }
         };
-        self.members(pod).iter().filter(holds).count()
+        crate::are_quorum(self.members(pod), holds)
     }
 
     /// A reader is told what it saw.
@@ -297,8 +295,7 @@ impl World {
         let own: Vec<OpId> = own.collect();
         if self.replica(pod).reaches_majority() {
             for op in own {
-                let on_disk = self.disks_with(pod, op);
-                assert!(on_disk >= self.members(pod).majority(), "{pod} tells what no majority has on disk");
+                assert!(self.is_on_quorum(pod, op), "{pod} tells what no majority has on disk");
                 // No owner after this one may lack it.
                 self.acknowledged.extend(ballot.map(|ballot| (ballot, op)));
             }

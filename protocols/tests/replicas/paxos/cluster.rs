@@ -5,7 +5,7 @@ mod disks;
 use crate::paxos::oracle::Oracle;
 use bytes::Bytes;
 use kassa_protocols::ids::{Ballot, Member, Module, PodId, Shard};
-use kassa_protocols::members::Members;
+use kassa_protocols::members::{Members, Reconfiguration};
 use kassa_protocols::paxos::{
     Body, Config, Durable, Effects, Entry, Event, HISTORY_BYTES_MAX, Message, ReadState, Record, Replica,
     Timing, Verdict, judge,
@@ -74,6 +74,7 @@ pub struct Cluster {
     learners: Vec<PodId>,
     /// Whether messages and records pass through their codec.
     pub encodes: bool,
+    pub moves_jointly: bool,
     /// How many disks each pod has lost.
     pub disks: BTreeMap<PodId, u32>,
     /// What happened since it was last taken, for scripts.
@@ -97,6 +98,7 @@ impl Cluster {
             dated: BTreeMap::new(),
             learners: learners.clone(),
             encodes: true,
+            moves_jointly: false,
             disks: BTreeMap::new(),
             trace: Vec::new(),
         };
@@ -387,9 +389,15 @@ impl Cluster {
         let (plan, pods) = self.dated.get(&id).cloned().unwrap_or_else(|| (self.plan, self.wanted.clone()));
         let wanted = Members::of(pods.into_iter().map(member)).by_plan(plan);
         let (now, members) = (self.now, *replica.members());
-        let keeps_up = |member: Member| replica.keeps_up(now, member.pod);
-        let presence = |member: Member| replica.presence(now, member.pod);
-        let next = members.towards(&wanted, config.me, presence, keeps_up);
+        let reconfiguration = Reconfiguration {
+            wanted,
+            leader: config.me,
+            presence: &|member| replica.presence(now, member.pod),
+            has_caught_up: &|member| replica.keeps_up(now, member.pod) && replica.knows_members(member.pod),
+            is_urgent: false,
+            may_begin_joint: self.moves_jointly,
+        };
+        let next = reconfiguration.next(&members);
         let learners = wanted.iter().map(|member| member.pod).chain(self.learners.iter().copied()).collect();
         let _ = self.step(id, |replica, now| replica.teach(now, learners));
         if let Some(next) = next.filter(|_| self.pods[&id].leading.is_some()) {

@@ -25,13 +25,14 @@ fn value(args: &mut ArgumentConsumer, key: &str, otherwise: u64) -> Outcome<u64>
 }
 
 impl Script {
-    /// `voters=3 learners=0 write_all=0 untold=0 ms=0`: makes the pods, starts them all and runs for `ms`.
+    /// `voters=3 learners=0 write_all=0 untold=0 joint=0 ms=0`: makes the pods, starts them all and runs for `ms`.
     fn form(&mut self, args: &mut ArgumentConsumer) -> Outcome<()> {
         let voters = u8::try_from(value(args, "voters", 3)?)?;
         let learners = u8::try_from(value(args, "learners", 0)?)?;
         let write_all = value(args, "write_all", 0)? > 0;
         let timing = Timing { untold_max: value(args, "untold", 0)?, ..Timing::default() };
         let mut cluster = Cluster::new(voters, learners, write_all, timing);
+        cluster.moves_jointly = value(args, "joint", 0)? > 0;
         for id in cluster.ids() {
             cluster.start(id);
         }
@@ -245,6 +246,7 @@ scripts!(
     lost_disk_cut_off,
     members,
     members_away,
+    members_joint,
     members_lag,
     members_leader_dies,
     members_newer_log,

@@ -68,9 +68,8 @@ impl Oracle {
 
     fn count(&mut self, ballot: Ballot, index: u64) {
         let (entry, by) = &self.votes[&(index, ballot)];
-        let is_majority =
-            |members: &Members| members.iter().filter(|it| by.contains(it)).count() >= members.majority();
-        if self.members(ballot, index).iter().any(is_majority) {
+        if self.members(ballot, index).iter().any(|members| crate::are_quorum(members, |it| by.contains(&it)))
+        {
             let chosen = self.chosen.entry(index).or_insert_with(|| entry.clone());
             assert_eq!(chosen, entry, "two values chosen at index {index}");
         }

@@ -37,6 +37,7 @@ impl Run {
         let fat = rng.random_bool(0.4);
         // Large commands would only make the codec's part slow.
         cluster.encodes = !fat;
+        cluster.moves_jointly = seed % 4 < 3;
         Self { cluster, rng, fat, replicas: usize::from(voters), write_all, proposed: 0 }
     }
 

@@ -14,7 +14,7 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use std::cell::Cell;
 
-fn in_zones(zones: &[u8], formed: usize) -> Scenario {
+pub(super) fn in_zones(zones: &[u8], formed: usize) -> Scenario {
     Scenario {
         pods: zones.len(),
         zones: zones.iter().copied().map(Some).collect(),
@@ -48,6 +48,12 @@ fn grown(zones: &[u8], seed: u64) -> World {
     world
 }
 
+/// Runs until no leader counts on the pods that have just died.
+fn notice_the_silence(world: &mut World) {
+    let noticed_us = world.now_us + 500_000;
+    world.comes_to(|world| world.now_us >= noticed_us);
+}
+
 #[test]
 fn all_founders_are_refilled_in_other_zones() {
     for seed in 0..cases(1, 20) {
@@ -77,6 +83,7 @@ fn a_lost_zone_is_refilled_after_a_scale_down() {
     let mut world = grown(&[0, 1, 1, 2], 0);
     world.destroy_disk(1, super::FOR_GOOD_US);
     world.destroy_disk(2, 1_000_000);
+    notice_the_silence(&mut world);
     world.size = Some(3.into());
     world.done(0, Op::Scale(3.into())).expect("two of three voters run");
     assert!(world.comes_to(|world| world.is_whole(2)), "pod 2 waits for pod 1");
@@ -89,6 +96,7 @@ fn a_refill_does_not_wait_for_a_new_vote() {
     let mut world = grown(&[0, 1, 1, 2], 0);
     world.destroy_disk(1, super::FOR_GOOD_US);
     world.destroy_disk(2, 3_000_000);
+    notice_the_silence(&mut world);
     world.scenario.zones[3] = Some(0);
     world.kill(3, false, 0);
     assert!(world.comes_to(|world| world.is_whole(2)), "pod 2 waits for pod 1");
@@ -106,7 +114,7 @@ fn settle(steps: &mut Steps, pods: &[usize], mut look: impl FnMut(&[Status])) {
     assert!(is_settled, "the moves do not end");
 }
 
-fn settled(scenario: &Scenario) -> Steps {
+pub(super) fn settled(scenario: &Scenario) -> Steps {
     let mut steps = Steps::of(scenario);
     settle(&mut steps, &[0], |_| {});
     steps

@@ -5,8 +5,8 @@ use super::Bounds;
 use crate::world::{Out, Pod, is_idle};
 use bytes::Bytes;
 use kassa_protocols::breaks;
-use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
-use kassa_protocols::members::Members;
+use kassa_protocols::ids::{Ballot, Member, Module, PodId, Shard};
+use kassa_protocols::members::{Members, Presence, Reconfiguration};
 use kassa_protocols::paxos::{
     Body, Config, Durable, Effects, Entry, Event, HISTORY_BYTES_MAX, Message, PreVoted, Prefix, Record,
     Replica, Timing,
@@ -43,6 +43,12 @@ pub enum Input {
     Propose(u8),
     /// The leader adds the fourth pod as a member or, if it is one already, removes another member.
     Change,
+    /// The leader takes the product's next step towards these pods.
+    Follow(&'static [u8]),
+    /// The pod loses its disk, and starts on a new one.
+    LoseDisk,
+    /// The pod learns that this other pod has a new disk.
+    HearOfDisk(u8),
     /// A read that must see all up to this index.
     Read(u8),
     Sync,
@@ -73,6 +79,8 @@ pub struct Voter {
     bounds: Bounds,
     pub replica: Replica,
     pub disk: Vec<Record>,
+    /// The pod's first disk, once it is lost. Its votes still count towards what was chosen.
+    pub lost_disk: Option<Vec<Record>>,
     /// The records that are not synced yet. `late` has the messages that wait for their sync.
     records: Vec<Record>,
     late: Vec<(PodId, Message)>,
@@ -94,11 +102,11 @@ pub fn first_members() -> Members {
     Members::of((0..REPLICAS).map(|pod| PodId(pod).into()))
 }
 
-fn config(me: PodId) -> Config {
+fn config(me: Member) -> Config {
     Config {
         shard: Shard::new(Module::Payment, 0),
-        me: me.into(),
-        members: first_members(),
+        me,
+        members: if me.disk == 0 { first_members() } else { Members::default() },
         disks: BTreeMap::new(),
         write_quorum: 0,
         timing: TIMING,
@@ -127,13 +135,20 @@ fn command(command: u8, ballot: Ballot) -> Body {
 
 impl Voter {
     pub fn new(me: PodId, bounds: Bounds) -> Self {
-        let mut replica = Replica::new(config(me), Durable::default(), NOW);
-        replica.teach(NOW, (REPLICAS..bounds.pods()).map(PodId).collect());
+        Self::on_disk(me, bounds, None)
+    }
+
+    fn on_disk(me: PodId, bounds: Bounds, lost_disk: Option<Vec<Record>>) -> Self {
+        let member = Member { pod: me, disk: lost_disk.is_some().into() };
+        let mut replica = Replica::new(config(member), Durable::default(), NOW);
+        let first_learner = if bounds.moving.is_some() { 0 } else { REPLICAS };
+        replica.teach(NOW, (first_learner..bounds.pods()).map(PodId).collect());
         Self {
             me,
             bounds,
             replica,
             disk: first_disk(me, bounds.cut_off_with),
+            lost_disk,
             records: Vec::new(),
             late: Vec::new(),
             batches: 0,
@@ -222,6 +237,11 @@ impl Voter {
         }
     }
 
+    /// Ends what [`Self::calm`] has begun.
+    pub const fn roughen(&mut self, bounds: Bounds) {
+        (self.is_calm, self.bounds) = (false, bounds);
+    }
+
     fn send(&mut self, to: PodId, mut message: Message, out: &mut Out<Self>) {
         match &mut message {
             _ if self.is_calm => {}
@@ -237,7 +257,7 @@ impl Voter {
             assert!(*ballot >= self.told, "a promise of {} was taken back: {message:?}", self.told);
             self.told = *ballot;
         }
-        out.send.push((to.0, message));
+        out.send.push((to.0, (self.replica.member().disk, message)));
     }
 
     fn report(&mut self, event: Event, out: &mut Out<Self>) {
@@ -319,8 +339,23 @@ impl Voter {
 
     fn crash(&mut self, out: &mut Out<Self>) {
         let (told, disk) = (self.told, std::mem::take(&mut self.disk));
-        *self = Self { told, disk, ..Self::new(self.me, self.bounds) };
+        *self = Self { told, disk, ..Self::on_disk(self.me, self.bounds, self.lost_disk.take()) };
         self.start(out);
+    }
+
+    fn follow_plan(&mut self, pods: &[u8], out: &mut Out<Self>) {
+        let reconfiguration = Reconfiguration {
+            wanted: Members::of(pods.iter().map(|&pod| self.replica.member_of(PodId(pod)))),
+            leader: self.replica.member(),
+            // The leader may be wrong about anybody.
+            presence: &|_| Presence::KeepsUp,
+            has_caught_up: &|_| true,
+            is_urgent: false,
+            may_begin_joint: true,
+        };
+        if let Some(next) = reconfiguration.next(self.replica.members()) {
+            self.step(out, |replica, now| _ = replica.change(now, next));
+        }
     }
 }
 
@@ -350,11 +385,15 @@ const fn ballot_of(message: &Message) -> Ballot {
 }
 
 impl Pod for Voter {
-    type Message = Message;
+    /// A message names the disk of its sender.
+    type Message = (u32, Message);
     type Input = Input;
     type Note = Note;
 
-    fn deliver(&mut self, from: u8, message: &Message, out: &mut Out<Self>) {
+    fn deliver(&mut self, from: u8, (disk, message): &(u32, Message), out: &mut Out<Self>) {
+        if self.replica.member_of(PodId(from)).disk != *disk {
+            return;
+        }
         let learns =
             self.bounds.learning || (self.replica.ballot().pod() == self.me && self.leading.is_none());
         let deaf = matches!(message, Message::Heartbeat { .. } | Message::Chosen { .. }) && !learns;
@@ -369,8 +408,13 @@ impl Pod for Voter {
             Input::Sync => self.sync(out),
             Input::Start => self.start(out),
             Input::Crash => self.crash(out),
-            Input::Stand | Input::Propose(_) | Input::Change | Input::Read(_) | Input::Rejected(_)
-                if !self.started || self.is_busy() => {}
+            Input::LoseDisk => {
+                *self = Self::on_disk(self.me, self.bounds, Some(std::mem::take(&mut self.disk)));
+                self.start(out);
+            }
+            _ if !self.started || self.is_busy() => {}
+            Input::HearOfDisk(pod) => self.step(out, |replica, now| replica.replaced(now, PodId(pod), 1)),
+            Input::Follow(pods) => self.follow_plan(pods, out),
             Input::Stand => self.stand(out),
             Input::Rejected(promised) => {
                 let ballot = self.replica.ballot();
@@ -404,7 +448,7 @@ impl Pod for Voter {
         }
     }
 
-    fn says(&self) -> Vec<(u8, Message)> {
+    fn says(&self) -> Vec<(u8, (u32, Message))> {
         let me = self.me;
         let ballot = Ballot::ZERO;
         let mut replica = self.replica.clone();
@@ -420,12 +464,16 @@ impl Pod for Voter {
             Message::Heartbeat { committed, .. } if committed > 0 => Some(message),
             _ => None,
         });
-        let said: Vec<Message> = said.collect();
+        let said: Vec<_> = said.map(|message| (self.replica.member().disk, message)).collect();
         let peers = (0..pods).filter(|peer| *peer != me.0);
         peers.flat_map(|peer| said.iter().map(move |message| (peer, message.clone()))).collect()
     }
 
-    fn is_over(&self, from: u8, _sender: &Self, message: &Message) -> bool {
+    fn is_over(&self, from: u8, _sender: &Self, (disk, message): &(u32, Message)) -> bool {
+        let known_disk = self.replica.member_of(PodId(from)).disk;
+        if *disk != known_disk {
+            return *disk < known_disk;
+        }
         let promised = self.replica.ballot();
         if ballot_of(message) < promised {
             // A message of a lower ballot is either rejected, which `Input::Rejected` models, or is an

@@ -1,10 +1,10 @@
 //! Changes the members of a payment shard, and keeps its cart shard on the same pods.
 
 use super::PaymentShard;
-use crate::group::{Lag, Replicated, Snapshots};
+use crate::group::{Lag, MoveRules, Replicated, Snapshots};
 use crate::io::RoundBuffer;
 use kassa_protocols::breaks;
-use kassa_protocols::ids::{Member, PodId};
+use kassa_protocols::ids::Member;
 use kassa_protocols::time::{Span, Time};
 
 /// A new replica fetches its carts before the payment shard's records. If it has fetched no carts for this long, it stops waiting
@@ -45,8 +45,8 @@ impl PaymentShard {
 
     /// Takes the next step towards the members that the plan wants. A pod joins only when it has all carts, and leaves only when
     /// a majority has its edits. `fetching` is how many of this pod's cart shards are fetching carts now. No pod joins
-    /// unless `may_add` is set. The pods `leaving` cannot wait for absent members.
-    pub fn change_members(&mut self, now: Time, fetching: usize, leaving: &[PodId], may_add: bool) {
+    /// unless `may_add` is set.
+    pub fn change_members(&mut self, now: Time, fetching: usize, rules: &MoveRules, may_add: bool) {
         self.carts.replica.share(fetching);
         self.carts.replica.lags = matches!(self.service.group().lag(), Some(Lag::Entries(_)));
         self.fetch_carts_first(now);
@@ -55,11 +55,12 @@ impl PaymentShard {
         if !self.is_serving() || members.are(&wanted) {
             return;
         }
-        let missing = wanted.iter().filter(|member| !members.contains(*member));
+        let old = members.old_half();
+        let missing = wanted.iter().filter(|member| !old.contains(*member));
         let ready: Vec<Member> =
             missing.filter(|member| self.carts.step(|it, _| it.has_all(now, *member))).collect();
         let next =
-            self.service.group().next_members(now, leaving, &|member| may_add && ready.contains(&member));
+            self.service.group().next_members(now, rules, &|member| may_add && ready.contains(&member));
         if let Some(next) = next.filter(|next| self.carts.step(|it, _| it.is_spread(now, next))) {
             self.service.group_mut().step(&|replica| _ = replica.change(now, next));
         }

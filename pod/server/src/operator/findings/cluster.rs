@@ -5,7 +5,7 @@ use super::kind::{Finding, Kind};
 use crate::operator::report::planner;
 use kassa_contract::status::{Status, WaitingStatus};
 use kassa_protocols::collect::CollectTree;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Operators are warned if a pod's certificate expires in fewer days than this.
 const CERTIFICATE_DAYS_MIN: u64 = 14;
@@ -17,6 +17,11 @@ pub fn of_statuses(statuses: &[&Status], now_s: u64) -> Vec<Finding> {
     let not_ready =
         not_ready.map(|status| format!("pod {} is not ready: {}", status.pod, status.not_ready.join("; ")));
     let by_kind = [
+        (Kind::OtherCluster, foreign(statuses)),
+        (
+            Kind::NoQuorum,
+            statuses.iter().find_map(|status| status.why_without_quorum()).into_iter().collect(),
+        ),
         (Kind::NoLeader, leaderless(statuses)),
         (Kind::DiskRefused, refused(statuses)),
         (Kind::DiskLost, waiting(statuses)),
@@ -25,6 +30,11 @@ pub fn of_statuses(statuses: &[&Status], now_s: u64) -> Vec<Finding> {
         (Kind::NotReady, not_ready.chain(refills(statuses)).collect()),
     ];
     by_kind.into_iter().flat_map(|(kind, seen)| seen.into_iter().map(move |what| kind.found(what))).collect()
+}
+
+fn foreign(statuses: &[&Status]) -> Vec<String> {
+    let pods: BTreeSet<u8> = statuses.iter().flat_map(|status| &status.foreign).copied().collect_tree();
+    pods.iter().map(|pod| format!("pod {pod} belongs to another cluster, which has other data")).collect()
 }
 
 /// Counts the shards without a leader, according to each shard's most up-to-date replica.

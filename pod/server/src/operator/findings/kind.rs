@@ -14,11 +14,11 @@ pub struct Finding {
 }
 
 macro_rules! kinds {
-    ($($name:ident: $means:literal, $advice:literal;)*) => {
-        /// The kinds of findings, most severe first.
+    ($($name:ident $(= $rank:literal)?: $means:literal, $advice:literal;)*) => {
+        /// The kinds of findings. The lower a kind's discriminant, the more severe it is.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
         #[serde(rename_all = "snake_case")]
-        pub enum Kind { $($name),* }
+        pub enum Kind { $($name $(= $rank)?),* }
 
         impl Kind {
             /// Builds a finding of this kind. The description `what` is escaped, because it may quote file names and errors of
@@ -85,4 +85,10 @@ kinds! {
         "Set `cluster.zone` on every pod. During a rolling update, wait for its end.";
     ZonesPending: "The replicas are not spread over the zones yet. They move by themselves, while the shop sells.",
         "Wait, and start any pod that is down. `kassa status` shows what is left to move.";
+    PodLate: "Its messages reach other pods, so it is not down. It is overloaded, or has paused just now.",
+        "Ask again. If it stays, check the processor and the disk of its machine.";
+    OtherCluster = -2: "Two clusters share these addresses. A customer who reaches the other one sees other orders and other stock.",
+        "Find out which cluster has the shop's data. Move the other pods' data away, and start them with `cluster.join_only = true`.";
+    NoQuorum = -1: "Waiting and `kassa replace` do not help: too many members of these shards have lost their disks.",
+        "If a disk was merely not mounted, give it back to its pod. Otherwise restore a backup, or see `kassa recover --help`.";
 }

@@ -2,12 +2,13 @@
 
 mod cluster;
 mod kind;
+pub mod slips;
 pub mod zones;
 
 pub use cluster::of_statuses;
 pub use kind::{Finding, Kind};
 
-use super::report::{BACKUP_DAMAGED_MS, Disk, Report, Usage, VERSION, silent};
+use super::report::{BACKUP_DAMAGED_MS, Disk, Report, Usage, VERSION, is_heard, silent};
 use kassa_contract::status::{LinkStatus, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,12 +41,10 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
     let mut found = of_statuses(&statuses, now_s);
     let silent = silent(&statuses);
-    if silent.len() >= reports.len() && !zones::can_spare(&statuses, &silent) {
-        found.push(Kind::Minority.found(format!(
-            "{} of {} pods do not answer",
-            silent.len(),
-            silent.len() + reports.len()
-        )));
+    let down: BTreeSet<u8> = silent.iter().copied().filter(|&pod| !is_heard(&statuses, pod)).collect();
+    let all = silent.len() + reports.len();
+    if 2 * down.len() >= all && !zones::can_spare(&statuses, &down) {
+        found.push(Kind::Minority.found(format!("{} of {all} pods do not answer", down.len())));
     }
     found.extend(silent.into_iter().map(|pod| of_silent(reports, pod)));
     for (at, report) in reports.iter().enumerate() {
@@ -91,6 +90,9 @@ pub fn of_silent(reports: &[Report], pod: u8) -> Finding {
     let links = || reports.iter().filter_map(|report| link(report, pod));
     if let Some(why) = links().find_map(|link| link.failure.as_ref()) {
         return Kind::DiskFailed.found(format!("pod {pod} has stopped itself: {why}"));
+    }
+    if reports.iter().any(|report| report.status.hears(pod)) {
+        return Kind::PodLate.found(format!("pod {pod} runs, but did not answer in time"));
     }
     let why =
         links().find_map(|link| link.error.as_ref()).map_or_else(String::new, |why| format!(" at {why}"));
@@ -208,7 +210,7 @@ fn of_settings(reports: &[Report]) -> Vec<Finding> {
 mod tests {
     use super::*;
     use expect_test::expect;
-    use kassa_contract::status::PlanStatus;
+    use kassa_contract::status::{PeerStatus, PlanStatus};
 
     fn healthy() -> Vec<Report> {
         let link =
@@ -245,6 +247,16 @@ mod tests {
         assert_eq!(worst(["a", "b", "c", "c"], &[]), Kind::PodSilent);
         assert_eq!(worst(["a", "b", "c", "c"], &["c"]), Kind::Minority);
         assert_eq!(worst(["a", "b", "c", "a"], &[]), Kind::Minority);
+    }
+
+    #[test]
+    fn pods_that_are_heard_are_late_and_not_down() {
+        let mut pods = healthy();
+        pods[0].status.peers = [1, 2].map(|pod| PeerStatus { pod, up: true }).into();
+        let kinds = |pods: &[Report]| of_reports(&pods[..1]).iter().map(|it| it.kind).collect::<Vec<_>>();
+        assert_eq!(kinds(&pods), [Kind::PodLate, Kind::PodLate]);
+        pods[0].status.unheard = vec![2];
+        assert_eq!(kinds(&pods), [Kind::PodSilent, Kind::PodLate]);
     }
 
     #[test]

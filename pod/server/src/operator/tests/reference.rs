@@ -28,6 +28,7 @@ fn all_metrics() -> String {
         module: "stock".to_owned(),
         shard: 0,
         replicas: Vec::new(),
+        joint: None,
         leader: None,
         behind: false,
         ballot: String::new(),

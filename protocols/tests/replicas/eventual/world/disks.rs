@@ -70,7 +70,7 @@ impl World {
         let wanted = Members::of(self.wanted.iter().map(|&pod| self.member(pod)));
         let knows = |pod: &PodId| {
             let members = self.members(*pod);
-            !self.waits(*pod) && members.len() == wanted.len() && wanted.iter().all(|it| members.contains(it))
+            !self.waits(*pod) && members.are(&wanted)
         };
         self.wanted.iter().all(knows)
     }

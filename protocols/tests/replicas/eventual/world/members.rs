@@ -11,8 +11,8 @@ impl World {
             voters.iter().map(|voter| self.pods[voter].members).filter(|(.., members)| !members.is_empty());
         let Some(newest) = logs.max_by_key(|(ballot, changes, _)| (*ballot, *changes)) else { return };
         let members = newest.2;
-        let promised = voters.iter().filter(|voter| members.contains(self.member(**voter))).count();
-        if promised < members.majority() || !members.contains(self.member(pod)) {
+        let has_promised = |member| voters.iter().any(|&voter| self.member(voter) == member);
+        if !crate::are_quorum(&members, has_promised) || !members.contains(self.member(pod)) {
             return;
         }
         let highest = self.pods.values().map(|pod| pod.promised).max().unwrap_or_default();
@@ -47,18 +47,27 @@ impl World {
     pub fn change(&mut self, pod: PodId) {
         let known = self.pods[&pod].members;
         let knows =
-            |member: &Member| *member == self.member(member.pod) && self.pods[&member.pod].members == known;
-        if !self.owns(pod) || known.2.iter().filter(knows).count() < known.2.majority() {
+            |member: Member| member == self.member(member.pod) && self.pods[&member.pod].members == known;
+        if !self.owns(pod) || !crate::are_quorum(&known.2, knows) {
             return;
         }
         let told = self.pods[&pod].told.clone();
         let member = |pod: &PodId| Member { pod: *pod, disk: told.get(pod).copied().unwrap_or_default() };
         let wanted = Members::of(self.wanted.iter().map(member));
-        let me = self.member(pod);
+        let (leader, may_begin_joint) = (self.member(pod), self.moves_jointly);
         let mut next = None;
         self.step(pod, |replica, now, _| {
             let ready: Vec<Member> = wanted.iter().filter(|member| replica.has_all(now, *member)).collect();
-            next = known.2.towards(&wanted, me, |_| Presence::KeepsUp, |member| ready.contains(&member));
+            let (presence, has_caught_up) = (&|_| Presence::KeepsUp, &|member| ready.contains(&member));
+            next = Reconfiguration {
+                wanted,
+                leader,
+                presence,
+                has_caught_up,
+                is_urgent: false,
+                may_begin_joint,
+            }
+            .next(&known.2);
             next.take_if(|next| !replica.is_spread(now, next));
             None
         });

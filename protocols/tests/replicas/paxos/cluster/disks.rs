@@ -113,6 +113,7 @@ impl Cluster {
             !pod.waits
                 && wanted.iter().all(|member| members.contains(member))
                 && members.len() == wanted.len()
+                && !members.is_joint()
         };
         !self.wanted.iter().all(|pod| decides(&self.pods[pod]))
     }

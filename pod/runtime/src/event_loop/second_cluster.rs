@@ -1,0 +1,51 @@
+//! Carries out the stop of a cluster that has failed its [probation](crate::probation).
+//!
+//! The pod keeps running, and only turns clients away. So it can tell each peer that connects, also one that was down.
+
+use super::EventLoop;
+use crate::clock::wall;
+use crate::probation::{self, Probation};
+use kassa_contract::level::Level;
+use kassa_node::Message;
+use kassa_protocols::ids::PodId;
+use tracing::error;
+
+impl EventLoop {
+    pub(super) fn judge_foreign_peers(&mut self) {
+        let fails = |pod: &PodId| self.probation.is_failed_by(self.links.is_known(*pod), wall().0 / 1_000);
+        if let Some(pod) = self.links.foreign().into_iter().find(fails) {
+            self.fail_probation(pod);
+        }
+    }
+
+    /// Stops serving, because `by` belongs to an older cluster.
+    pub(super) fn fail_probation(&mut self, by: PodId) {
+        if matches!(self.probation, Probation::Failed(_) | Probation::Confirmed) {
+            return;
+        }
+        self.probation = Probation::Failed(by);
+        self.handle.readiness().stand_aside(true);
+        self.node.peers().into_iter().for_each(|peer| self.tell_of_failed_probation(peer));
+        if let Err(error) = self.probation.write(&self.path) {
+            self.fail(&error.to_string());
+        }
+        self.log_failed_probation();
+    }
+
+    pub(super) fn tell_of_failed_probation(&mut self, peer: PodId) {
+        if let Some(by) = self.probation.failed_by().filter(|_| self.identity.level >= Level::SECOND_CLUSTERS)
+        {
+            self.links.send(peer, &[Message::SecondCluster(by)]);
+        }
+    }
+
+    pub(super) fn log_failed_probation(&self) {
+        self.failed_probation().inspect(|why| error!("{why}"));
+    }
+
+    /// Why this pod serves nobody, if its cluster has stopped.
+    pub(super) fn failed_probation(&self) -> Option<String> {
+        let cluster = self.identity.formed.as_ref()?.cluster;
+        self.probation.failed_by().map(|by| probation::reason(by, &cluster.to_string()))
+    }
+}

@@ -1,0 +1,122 @@
+//! Stops a cluster that has formed beside an older one.
+//!
+//! Empty founders cannot tell a stopped cluster from none, so they may form a second one. When the older cluster returns, the two
+//! would sell the same units. So a cluster is *on probation* for an hour after it has formed from empty disks. If it then meets a
+//! pod of another cluster whose number it has never admitted, it serves nobody until an operator confirms it.
+//!
+//! The older cluster has admitted the numbers of all founders, and so goes on. Otherwise both would stop. The probation ends, or a
+//! forgotten pod of some old cluster could boot a year later and stop the shop.
+//!
+//! The state is kept in the pod's file `probation`. A restored, recovered or converted directory has no such file.
+
+use kassa_protocols::breaks;
+use kassa_protocols::ids::PodId;
+use kassa_storage::durable;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+const LASTS_S: u64 = 3_600;
+const FILE: &str = "probation";
+const FILE_TEMPORARY: &str = "probation.new";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probation {
+    /// This pod did not found its cluster from an empty disk. It stops only if another pod says so.
+    None,
+    /// The cluster formed at this time, in seconds since 1970.
+    Since(u64),
+    /// The cluster has met this pod of an older cluster.
+    Failed(PodId),
+    /// An operator has decided that this cluster is the right one.
+    Confirmed,
+}
+
+impl Probation {
+    /// # Errors
+    /// If the file cannot be read, or is damaged.
+    pub fn read(directory: &Path) -> io::Result<Self> {
+        let path = directory.join(FILE);
+        let text = match std::fs::read_to_string(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Self::None),
+            text => text?,
+        };
+        let parsed = match text.split_whitespace().collect::<Vec<_>>()[..] {
+            ["since", seconds] => seconds.parse().ok().map(Self::Since),
+            ["failed", pod] => pod.parse().ok().map(|pod| Self::Failed(PodId(pod))),
+            ["confirmed"] => Some(Self::Confirmed),
+            ["none"] => Some(Self::None),
+            _ => None,
+        };
+        let damaged =
+            || format!("{} is damaged: delete it, since the other pods know what it said", path.display());
+        parsed.ok_or_else(|| io::Error::new(ErrorKind::InvalidData, damaged()))
+    }
+
+    /// # Errors
+    /// If the file cannot be made durable.
+    pub fn write(self, directory: &Path) -> io::Result<()> {
+        let text = match self {
+            Self::None => "none\n".to_owned(),
+            Self::Since(seconds) => format!("since {seconds}\n"),
+            Self::Failed(pod) => format!("failed {}\n", pod.0),
+            Self::Confirmed => "confirmed\n".to_owned(),
+        };
+        durable::replace(
+            &directory.join(FILE),
+            &directory.join(FILE_TEMPORARY),
+            text.as_bytes(),
+            durable::DEFAULT_MODE,
+        )
+    }
+
+    /// Whether this cluster must stop at `now_s`, having met a pod of another cluster. `is_admitted` says whether this cluster has
+    /// ever had a pod of that number.
+    pub(crate) fn is_failed_by(self, is_admitted: bool, now_s: u64) -> bool {
+        let Self::Since(formed_s) = self else { return false };
+        let is_new = now_s.abs_diff(formed_s) < LASTS_S || breaks::is("probation-never-ends");
+        let is_outgrown = !is_admitted || breaks::is("older-cluster-stops");
+        is_new && is_outgrown
+    }
+
+    /// The pod of the older cluster, if this cluster has stopped.
+    pub(crate) const fn failed_by(self) -> Option<PodId> {
+        if let Self::Failed(pod) = self { Some(pod) } else { None }
+    }
+}
+
+/// Tells an operator why the cluster with the id `cluster` has stopped.
+pub(crate) fn reason(by: PodId, cluster: &str) -> String {
+    format!(
+        "this cluster serves nobody, because it formed from empty disks beside an older cluster, which has pod {}. To return to \
+         the older cluster, move the data of each pod of this one away, and start them with `cluster.join_only = true`. To keep \
+         this one instead, stop the older cluster's pods, and restart each pod of this one with `cluster.confirm = \"{cluster}\"`",
+        by.0
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_new_cluster_stops_and_only_for_a_number_that_it_has_never_had() {
+        let formed = Probation::Since(10_000);
+        assert!(formed.is_failed_by(false, 10_000 + LASTS_S - 1));
+        assert!(!formed.is_failed_by(true, 10_001), "the older cluster knows the founders' numbers");
+        assert!(!formed.is_failed_by(false, 10_000 + LASTS_S), "a forgotten pod boots later");
+        assert!(!Probation::None.is_failed_by(false, 0) && !Probation::Confirmed.is_failed_by(false, 0));
+    }
+
+    #[test]
+    fn each_state_outlasts_a_restart() {
+        let directory = tempfile::tempdir().unwrap();
+        assert_eq!(Probation::read(directory.path()).unwrap(), Probation::None);
+        for state in [Probation::Since(7), Probation::Failed(PodId(3)), Probation::Confirmed, Probation::None]
+        {
+            state.write(directory.path()).unwrap();
+            assert_eq!(Probation::read(directory.path()).unwrap(), state);
+        }
+        std::fs::write(directory.path().join(FILE), "failed three").unwrap();
+        assert!(Probation::read(directory.path()).unwrap_err().to_string().contains("probation is damaged"));
+    }
+}

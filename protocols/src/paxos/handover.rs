@@ -97,6 +97,7 @@ impl Replica {
     pub fn knows_members(&self, pod: PodId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         self.peers.iter().any(|peer| peer.id == pod && peer.acked >= leader.members_at)
+            || breaks::is("silent-joins")
     }
 
     /// Whether `pod` is up to date, lagging or unreachable, as this leader sees it.

@@ -15,6 +15,13 @@ fn main() -> ExitCode {
         let place = broken.location().map_or_else(String::new, |place| format!(" at {place}"));
         fail_stop(&format!("broken invariant{place}: {message}"));
     }));
+    // A dynamic glibc loads the host's modules safely. The condition stands here, because `cargo rustc` gives the flag for static
+    // linking only to this crate.
+    if cfg!(target_feature = "crt-static") {
+        kassa_resolver::use_only_files_and_dns();
+    }
+    // The default of macOS is too low for a restore or for `kassa bench`. If the limit stays, a pod warns of that itself.
+    let _ = kassa_platform::raise_open_files();
     match cli::run() {
         Ok(exit) => exit.into(),
         Err(error) => {

@@ -235,9 +235,8 @@ impl Outgoing {
     async fn keep<M>(&self, shared: &Shared<M>, dialed: Dialed) -> LinkError {
         let Dialed { stream, sealer, theirs } = dialed;
         let stall = shared.timing.stall;
-        let stall_ms = u32::try_from(stall.as_millis()).unwrap_or(u32::MAX);
-        if let Err(error) = rustix::net::sockopt::set_tcp_user_timeout(&stream, stall_ms) {
-            return LinkError::Io(error.into());
+        if let Err(error) = kassa_platform::set_tcp_user_timeout(&stream, stall) {
+            return LinkError::Io(error);
         }
         let stream = Arc::new(stream);
         let link = shared.next_link();

@@ -16,7 +16,11 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
 /// The client follows no redirect and uses no proxy, so a secret goes only to the server that the caller names. The client has no
 /// time-outs, and never repeats a request that it has begun to send. Both are the caller's decision.
 pub fn builder(tls: ClientConfig) -> ClientBuilder {
-    Client::builder()
+    let builder = Client::builder();
+    // reqwest has this time-out only on Linux.
+    #[cfg(target_os = "linux")]
+    let builder = builder.tcp_user_timeout(None);
+    builder
         .tls_backend_preconfigured(tls)
         .http1_only()
         .no_proxy()
@@ -27,7 +31,6 @@ pub fn builder(tls: ClientConfig) -> ClientBuilder {
         .tcp_keepalive(None)
         .tcp_keepalive_interval(None)
         .tcp_keepalive_retries(None)
-        .tcp_user_timeout(None)
 }
 
 /// Reads the whole body. Gives `None` if the body is longer than `bytes_max`.

@@ -1,19 +1,23 @@
-//! Makes mimalloc the allocator of a program that uses this crate.
+//! Makes mimalloc the allocator of a program that uses this crate. macOS keeps its own allocator, because mimalloc cannot be
+//! built for it without Apple's headers.
 //!
 //! The entry points of an allocator are compiled in the crate that declares the allocator. The root crate is not optimized, so a
 //! declaration in `main.rs` would slow down every allocation.
 
-use mimalloc::MiMalloc;
+#[cfg(target_os = "linux")]
+use mimalloc::MiMalloc as Allocator;
+#[cfg(not(target_os = "linux"))]
+use std::alloc::System as Allocator;
 
 #[cfg(not(feature = "count"))]
 #[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+static ALLOCATOR: Allocator = Allocator;
 
 /// An allocator that also counts allocations. It needs the Cargo feature `count`, because it is slow: all threads share the
 /// counters.
 #[cfg(feature = "count")]
 #[global_allocator]
-static ALLOCATOR: stats_alloc::StatsAlloc<MiMalloc> = stats_alloc::StatsAlloc::new(MiMalloc);
+static ALLOCATOR: stats_alloc::StatsAlloc<Allocator> = stats_alloc::StatsAlloc::new(Allocator);
 
 /// The function that gives the number of allocations so far, if this build counts them.
 pub const COUNTER: Option<fn() -> u64> = cfg_select! {

@@ -35,7 +35,7 @@ use kassa_runtime::stores::OpenFiles;
 use kassa_startup::logging;
 use kassa_supervisor::parent;
 use memory::Limits;
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use rustix::process::Signal;
 use start::Start;
 use statefulset::StatefulSet;
 use std::collections::BTreeMap;
@@ -68,7 +68,10 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
     }
     logging::start(args.log_format)?;
     let config = read_settings(args, |warning| warn!("{warning}"))?.config()?;
-    raise_open_files();
+    // Each connection needs a file descriptor.
+    if let Err(error) = kassa_platform::raise_open_files() {
+        warn!("the limit of open files stays as it is: {error}");
+    }
     if let Some(warning) = loss::warning(config.replicas) {
         warn!("{warning}");
     }
@@ -85,14 +88,6 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
 /// The number of threads for clients and links: half the processors, from 1 to 4. The event loop has its own thread.
 fn io_threads() -> usize {
     std::thread::available_parallelism().map_or(1, |processors| (processors.get() / 2).clamp(1, 4))
-}
-
-/// Raises the soft limit of open files to the hard limit, because each connection needs a file descriptor.
-fn raise_open_files() {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        warn!("the limit of open files stays as it is: {error}");
-    }
 }
 
 async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Result<()> {

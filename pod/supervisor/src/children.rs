@@ -3,8 +3,8 @@
 //! Each child has its own process group. So Ctrl-C in a terminal reaches only `kassa up`, and one signal reaches a child and all
 //! its descendants.
 //!
-//! Each child asks the kernel for a signal when its parent ends. The kernel sends that signal as soon as the *thread* that
-//! spawned the child ends, so children are spawned only on the main thread.
+//! Each child ends with its parent, as [`crate::parent`] describes. On Linux, nginx ends with the *thread* that spawned it, so
+//! children are spawned only on the main thread.
 
 use crate::files::write_whole;
 use anyhow::Context;
@@ -209,7 +209,7 @@ pub fn describe(status: ExitStatus) -> String {
     }
 }
 
-/// Starts the child once. Call this only on the main thread, since the child ends with the thread that spawned it.
+/// Starts the child once. Call this only on the main thread, since the child may end with the thread that spawned it.
 ///
 /// # Errors
 /// If the child cannot be started, or its log cannot be written.

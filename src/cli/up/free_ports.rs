@@ -1,12 +1,14 @@
 //! Finds and reserves the ports of a cluster, for `kassa up --free-ports`.
 //!
 //! The ports form one block. A listener on the block's first port keeps other clusters out of the block, and ends with this
-//! process. Each other port is bound by a socket that does not listen. A pod can still listen on such a port, but the kernel does
-//! not give the port to an outgoing connection. So a pod that restarts finds its ports free.
+//! process. A pod that restarts has to find its ports free, so the search begins at ports that outgoing connections do not get by
+//! default. Where the system allows it, each port is also held by a socket that does not listen. A pod can still listen on such a
+//! port, but the kernel never gives the port to an outgoing connection.
 
 use super::ports::Ports;
 use kassa_contract::fail::{self, Failure};
 use kassa_maintenance::data::layout::PODS_MAX;
+use kassa_platform::{CAN_HOLD_PORTS, FREE_PORT_MAX};
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use tokio::net::TcpSocket;
@@ -21,13 +23,13 @@ pub struct FreePorts {
     pub nginx: u16,
     pub ports: Ports,
     _lock: TcpListener,
-    _bound: Vec<TcpSocket>,
+    _held: Vec<TcpSocket>,
 }
 
 impl FreePorts {
-    /// Takes the highest free block, since Linux by default uses no port above 60,999 for outgoing connections.
+    /// Takes the highest free block.
     pub fn reserve() -> Result<Self, Failure> {
-        for first in (PORT_MIN..=u16::MAX - BLOCK_PORTS).rev().step_by(BLOCK_PORTS.into()) {
+        for first in (PORT_MIN..=FREE_PORT_MAX - BLOCK_PORTS).rev().step_by(BLOCK_PORTS.into()) {
             match Self::reserve_from(first) {
                 Ok(reserved) => return Ok(reserved),
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
@@ -44,9 +46,10 @@ impl FreePorts {
     fn reserve_from(first: u16) -> io::Result<Self> {
         let lock = TcpListener::bind((Ipv4Addr::LOCALHOST, first))?;
         let bound = (first + 1..first + BLOCK_PORTS).map(bind).collect::<io::Result<_>>()?;
+        let held = if CAN_HOLD_PORTS { bound } else { Vec::new() };
         let operator = first + 3;
         let ports = Ports { operator, http: operator + PODS_MAX, fabric: operator + 2 * PODS_MAX };
-        Ok(Self { nginx: first + 1, ports, _lock: lock, _bound: bound })
+        Ok(Self { nginx: first + 1, ports, _lock: lock, _held: held })
     }
 }
 

@@ -120,7 +120,6 @@ impl Front {
     /// The settings for an nginx on this machine, with all its files in `dir`.
     #[must_use]
     pub fn local(dir: PathBuf, listen: SocketAddr, pods: &[SocketAddr]) -> Self {
-        let open_files = rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum;
         Self {
             error_log: dir.join("error.log").display().to_string(),
             is_in_container: false,
@@ -132,7 +131,7 @@ impl Front {
             absent_s: Some(1),
             connect_within_ms: 300,
             worker_user: worker_user(),
-            open_files_max: open_files.unwrap_or(u64::MAX).min(2 * CONNECTIONS),
+            open_files_max: kassa_platform::open_files_max().min(2 * CONNECTIONS),
             workers: std::thread::available_parallelism()
                 .map_or(1, |cores| cores.get().div_ceil(CORES_A_WORKER)),
         }
@@ -328,7 +327,7 @@ impl Nginx {
             .into_iter()
             .find(|dir| Path::new(dir).join("nginx").is_file())
             .map_or_else(
-                || "`apt install nginx`, `dnf install nginx` or `apk add nginx` installs it".to_owned(),
+                || "`apt install nginx`, `dnf install nginx`, `apk add nginx` or `brew install nginx` installs it".to_owned(),
                 |dir| format!("there is one in {dir}: `export PATH=$PATH:{dir}`"),
             )
     }

@@ -12,7 +12,7 @@ use super::{FILE, SEGMENT_BYTES};
 use crate::error::{Damage, OpenError};
 use crate::marker::Marker;
 use bytes::Bytes;
-use rustix::fs::{Advice, fadvise};
+use kassa_platform::{disable_read_ahead, evict_from_cache};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{ErrorKind, Read};
@@ -98,10 +98,10 @@ pub fn read_sectors(
         }
         synced => synced,
     };
-    let uncached = synced.and_then(|()| Ok(fadvise(&file, 0, None, Advice::DontNeed)?));
+    let uncached = synced.and_then(|()| evict_from_cache(&file));
     uncached.map_err(OpenError::io(path))?;
     // Reading ahead would cache the file in large pages, which slow each later sync down. A failure is harmless.
-    let _ = fadvise(&file, 0, None, Advice::Random);
+    let _ = disable_read_ahead(&file);
     let (mut found, mut segment) = (BTreeMap::<u64, Found>::new(), vec![0; SEGMENT_BYTES]);
     for start in (0..segments).map(|no| no * SEGMENT_BYTES as u64) {
         file.read_exact(&mut segment).map_err(|error| failed(start, error))?;

@@ -1,6 +1,6 @@
 //! Reads a file in bounded memory, from the disk rather than from the page cache.
 
-use rustix::fs::{Advice, SeekFrom, fadvise, seek};
+use rustix::fs::{SeekFrom, seek};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -27,7 +27,7 @@ impl Window {
         if flush {
             window.file.sync_data()?;
         }
-        fadvise(&window.file, 0, None, Advice::DontNeed)?;
+        kassa_platform::evict_from_cache(&window.file)?;
         Ok(window)
     }
 

@@ -3,7 +3,7 @@
 use crate::command::spawn;
 use crate::http::ask;
 use crate::wait::{eventually, eventually_some};
-use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, prlimit};
+use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
@@ -132,6 +132,5 @@ pub fn kill(pid: i32, signal: Signal) {
 
 /// Limits the length of the files that a process writes. To the process, this is like a full disk.
 pub fn limit_files(pid: i32, bytes: Option<u64>) {
-    let limit = Rlimit { current: bytes, maximum: getrlimit(Resource::Fsize).maximum };
-    prlimit(Some(Pid::from_raw(pid).unwrap()), Resource::Fsize, limit).unwrap();
+    kassa_platform::limit_file_size(Pid::from_raw(pid).unwrap(), bytes).unwrap();
 }

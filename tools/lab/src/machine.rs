@@ -18,16 +18,12 @@ impl Machine {
     #[must_use]
     pub fn this() -> Self {
         let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
-        let system = format!(
-            "{} {}",
-            read("/proc/sys/kernel/ostype").trim(),
-            read("/proc/sys/kernel/osrelease").trim()
-        );
+        let kernel = rustix::system::uname();
         Self {
             processor: after(&read("/proc/cpuinfo"), "model name").to_owned(),
             cores: std::thread::available_parallelism().map_or(0, std::num::NonZero::get),
             memory_mib: kibibytes(&read("/proc/meminfo")) / 1024,
-            system: system.trim().to_owned(),
+            system: format!("{} {}", kernel.sysname().to_string_lossy(), kernel.release().to_string_lossy()),
             kassa: env!("CARGO_PKG_VERSION").to_owned(),
             is_release_build: !cfg!(debug_assertions),
         }
@@ -38,11 +34,15 @@ impl Machine {
     pub fn line(&self) -> String {
         let known = |text: &str| if text.is_empty() { "unknown".to_owned() } else { text.to_owned() };
         let build = if self.is_release_build { "release" } else { "debug" };
+        let memory = if self.memory_mib == 0 {
+            "unknown memory".to_owned()
+        } else {
+            format!("{} MiB", self.memory_mib)
+        };
         format!(
-            "{}, {} cores, {} MiB, {}, kassa {} ({build} build)",
+            "{}, {} cores, {memory}, {}, kassa {} ({build} build)",
             known(&self.processor),
             self.cores,
-            self.memory_mib,
             known(&self.system),
             self.kassa
         )

@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 pub const PODS_MAX: u8 = 64;
 /// With the setting `pod = "hostname"`, a pod takes its number from the end of its host name, such as 2 from `kassa-2`.
 const HOSTNAME: &str = "hostname";
-const HOSTNAME_FILE: &str = "/proc/sys/kernel/hostname";
 /// The value that means all pods or all replicas, as in `stock.pods = "all"`. It is parsed as `usize::MAX`, and replaced by the
 /// real number once all keys are read.
 pub const ALL: &str = "all";
@@ -103,9 +102,7 @@ pub fn pod(text: &str) -> Result<PodId, String> {
             .map(PodId)
             .ok_or_else(|| format!("is not a pod's number from 0 to {}, or {HOSTNAME:?}", PODS_MAX - 1));
     }
-    let host = std::fs::read_to_string(HOSTNAME_FILE)
-        .map_err(|error| format!("cannot be read from {HOSTNAME_FILE}: {error}"))?;
-    pod_on(host.trim())
+    pod_on(&rustix::system::uname().nodename().to_string_lossy())
 }
 
 /// Takes a pod's number from the digits at the end of a host name.

@@ -161,7 +161,9 @@ impl Sources {
         let started = self.started.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
         let (open, most) = process::open_files();
         page.value("process_cpu_seconds_total", "Processor time used", process::cpu_seconds());
-        page.value("process_resident_memory_bytes", "Resident memory", process::resident_bytes());
+        if let resident @ 1.. = process::resident_bytes() {
+            page.value("process_resident_memory_bytes", "Resident memory", resident);
+        }
         if let Some(limit) = process::memory_limit_bytes() {
             let help = "Memory that this process may take before it is killed";
             page.value("kassa_memory_limit_bytes", help, limit);

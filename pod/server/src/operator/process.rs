@@ -2,13 +2,12 @@
 
 use kassa_runtime::stores;
 use rustix::process::{Resource, getrlimit};
+use rustix::time::{ClockId, clock_gettime};
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
-/// Linux reports process times in hundredths of a second on every machine.
-const TICKS_PER_SECOND: f64 = 100.0;
-
-/// Resident memory in bytes.
+/// Resident memory in bytes, or 0 on a system without `/proc`.
 pub fn resident_bytes() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -47,18 +46,14 @@ fn allowed_bytes(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
 
 /// Processor time that was used, in seconds.
 pub fn cpu_seconds() -> f64 {
-    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // Skip the process name, which is in parentheses and may contain any character. User and system time are the 12th and 13th
-    // fields after the name.
-    let behind = stat.rsplit_once(')').map_or("", |(_, behind)| behind);
-    let ticks = behind.split_whitespace().skip(11).take(2).filter_map(|field| field.parse::<f64>().ok());
-    ticks.sum::<f64>() / TICKS_PER_SECOND
+    Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default().as_secs_f64()
 }
 
 /// The number of open files, and the limit.
 pub fn open_files() -> (u64, u64) {
+    let listed = fs::read_dir("/proc/self/fd").or_else(|_| fs::read_dir("/dev/fd"));
     // Do not count the descriptor that lists this directory.
-    let open = fs::read_dir("/proc/self/fd").map_or(0, |files| files.count().saturating_sub(1));
+    let open = listed.map_or(0, |files| files.count().saturating_sub(1));
     (open as u64, getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
 }
 

@@ -113,11 +113,12 @@ impl Cost {
     #[must_use]
     pub fn line(&self) -> String {
         let count = |name: &str| short(self.counts.get(name).copied().unwrap_or(f64::NAN));
-        format!(
-            "{} µs of CPU, {} messages and {} syncs a checkout",
-            short(self.cpu_us_total),
-            count("messages"),
-            count("fsyncs")
-        )
+        // Processor times are unknown on a system without `/proc`.
+        let cpu = if self.cpu_us.is_empty() {
+            String::new()
+        } else {
+            format!("{} µs of CPU, ", short(self.cpu_us_total))
+        };
+        format!("{cpu}{} messages and {} syncs a checkout", count("messages"), count("fsyncs"))
     }
 }

@@ -9,7 +9,7 @@ use kassa_contract::status::PlanStatus;
 use kassa_supervisor::children::{self, Spec};
 use kassa_supervisor::fault::PodFault;
 use kassa_supervisor::prepared::Prepared;
-use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, prlimit};
+use rustix::process::{Pid, Signal};
 use std::cell::{Cell, RefCell};
 use std::fs::File;
 use std::io::Write;
@@ -122,8 +122,7 @@ impl Process {
     /// No file that it writes may grow from now on: every write to its disk fails.
     fn fill_disk(&self) {
         self.wanted.set(Wanted::DiskFull);
-        let none = Rlimit { current: Some(0), maximum: getrlimit(Resource::Fsize).maximum };
-        if let Some(Err(error)) = self.pid.get().map(|pid| prlimit(Some(pid), Resource::Fsize, none)) {
+        if let Some(Err(error)) = self.pid.get().map(|pid| kassa_platform::limit_file_size(pid, Some(0))) {
             say(&format!("{} cannot be given a full disk: {error}", self.spec.name));
         }
     }

@@ -1,6 +1,6 @@
 //! Reading a file as the disk has it, in bounded memory.
 
-use rustix::fs::{Advice, SeekFrom, fadvise, seek};
+use rustix::fs::{SeekFrom, seek};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -24,7 +24,7 @@ impl Window {
     /// have reached the disk. Pages that are merely not written yet, as after a killed process, stay.
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = File::open(path)?;
-        fadvise(&file, 0, None, Advice::DontNeed)?;
+        kassa_platform::evict_from_cache(&file)?;
         let len = file.metadata()?.len();
         Ok(Self { path: path.to_owned(), file, len, start: 0, buffer: Vec::new() })
     }

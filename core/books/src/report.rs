@@ -1,7 +1,9 @@
 //! The sums of one day. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
 
+mod compat;
 mod voids;
 
+pub use compat::report;
 pub use voids::{VoidedRefunds, Voids};
 
 use super::sales::voids_by_day;
@@ -152,18 +154,6 @@ impl Report {
             self.units_shipped += shipment.lines.iter().map(|(_, units)| u128::from(*units)).sum::<u128>();
         }
     }
-}
-
-/// [`report_with_voids`] without the voids.
-///
-/// # Errors
-/// If a shard does not answer, or its ledger is damaged.
-pub async fn report(
-    cluster: &impl Cluster,
-    times: Range<LedgerTime>,
-    progress: impl FnMut(u64, u64),
-) -> Result<Report> {
-    Ok(report_with_voids(cluster, times, progress).await?.0)
 }
 
 /// Closes a cut, and sums its entries within `times`. `progress` gets the shards done and their total.

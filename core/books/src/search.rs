@@ -2,6 +2,10 @@
 //!
 //! A search for orders merges the keys of the shards' indexes, and then fetches only the orders of its page.
 
+mod compat;
+
+pub use compat::orders;
+
 use super::cursor::Cursor;
 use super::pages::{self, BYTES_MAX, CALLS_MAX, Page};
 use super::{Cluster, Error, Result, shards_of, unexpected};
@@ -10,7 +14,7 @@ use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::{Account, LedgerAnswer, LedgerOp};
 use kassa_contract::level::Level;
 use kassa_contract::orders::{Order, Ref};
-use kassa_contract::search::{OrderFilter, OrderSearch, SortKey};
+use kassa_contract::search::{OrderSearch, SortKey};
 use kassa_protocols::ids::{Module, Shard};
 use std::collections::VecDeque;
 
@@ -22,21 +26,7 @@ const ORDERS_SCANNED: usize = 512;
 /// The most items that one page of [`low_stock`] looks at.
 const ITEMS_SCANNED_MAX: u16 = 8_192;
 
-/// Returns one page of the matching orders, newest first. A cursor remembers its filter, so `filter` must then be the same or empty.
-///
-/// # Errors
-/// If any shard does not answer, or the cursor is of another search.
-pub async fn orders(
-    cluster: &impl Cluster,
-    filter: &OrderFilter,
-    cursor: Option<&str>,
-    limit: u16,
-) -> Result<Page<Order>> {
-    find_orders(cluster, &OrderSearch { filter: filter.clone(), ..OrderSearch::default() }, cursor, limit)
-        .await
-}
-
-/// Like [`orders`], and can also select an item's orders, and begin with the oldest.
+/// Returns one page of the matching orders. A cursor remembers its search, so `search` must then be the same or empty.
 ///
 /// # Errors
 /// If any shard does not answer, or the cursor is of another search.

@@ -119,9 +119,8 @@ pub struct LoggedBatch {
     loaded: bool,
 }
 
-// Release 0.2.0 exported the type under this name.
 #[doc(hidden)]
-pub use LoggedBatch as Entry;
+pub use crate::compat::Entry;
 
 /// The state machine of the cluster group.
 #[derive(Debug, Default)]

@@ -26,6 +26,7 @@
 pub mod batch;
 pub mod checkout;
 pub mod cluster;
+mod compat;
 pub mod context;
 pub mod delivery;
 pub mod disks;

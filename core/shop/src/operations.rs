@@ -40,9 +40,8 @@ pub enum Access<M: Machine> {
     Lookup(M::Query),
 }
 
-// Release 0.2.0 exported the type under this name.
 #[doc(hidden)]
-pub use CartOp as OrderOp;
+pub use crate::compat::OrderOp;
 
 /// An operation on an existing cart.
 #[derive(Clone, Debug)]

@@ -32,9 +32,8 @@ pub use queries::Query;
 pub use reservations::Reservation;
 pub use restore::Owed;
 
-// Release 0.2.0 exported these items from this module.
 #[doc(hidden)]
-pub use crate::batch::{BATCHES, batch_key};
+pub use crate::compat::{BATCHES, batch_key};
 
 use super::batch::{BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};

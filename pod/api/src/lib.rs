@@ -23,6 +23,7 @@ pub mod arguments;
 pub mod body;
 pub mod browsers;
 pub mod bulk;
+mod compat;
 pub mod concurrency_limit;
 pub mod contract;
 pub mod document;
@@ -51,9 +52,8 @@ pub use front::Front;
 pub use server::serve;
 pub use shop::Shop;
 
-// Aliases that keep the module names of release 0.2.0 working.
 #[doc(hidden)]
-pub use {bulk as many, concurrency_limit as door, request_metrics as tally, trace_sampler as noted};
+pub use compat::{door, many, noted, tally};
 
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 #[doc(hidden)]
-pub use {RequestMetrics as Tally, RequestTimer as Asked};
+pub use crate::compat::{Asked, Tally};
 
 /// The route label of every checkout, including each checkout of a bulk request.
 pub const CHECKOUT: &str = "/orders/checkout";

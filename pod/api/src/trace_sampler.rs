@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
 #[doc(hidden)]
-pub use {SampledRequest as Noted, TraceSampler as Notes};
+pub use crate::compat::{Noted, Notes};
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);

@@ -15,6 +15,7 @@
 
 pub mod backup;
 pub mod certificates;
+mod compat;
 pub mod convert;
 pub mod data;
 pub mod export;

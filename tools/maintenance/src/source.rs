@@ -24,15 +24,7 @@ pub enum Source<'a> {
 }
 
 impl Source<'_> {
-    /// Sums the entries within `times`.
-    ///
-    /// # Errors
-    /// If the source cannot be read.
-    pub fn report(self, times: Range<LedgerTime>) -> anyhow::Result<Report> {
-        Ok(self.report_with_voids(times)?.0)
-    }
-
-    /// Like [`Self::report`], and also sums the voids.
+    /// Sums the entries within `times`, and the voids among them.
     ///
     /// # Errors
     /// If the source cannot be read.

@@ -6,7 +6,6 @@ use super::Shards;
 use super::carts::{CartShard, meta};
 use crate::group::{META, Meta, Replicated};
 use bytes::Bytes;
-use kassa_contract::ledger::LedgerTime;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::eventual::{self, Sets};
 use kassa_protocols::ids::{Ballot, Member, Module, PodId, Replacement, Shard, ShardNo};
@@ -16,7 +15,6 @@ use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use kassa_shop::disks::Disks;
 use kassa_shop::keys::Expiry;
-use kassa_shop::ledger::{self, Ledger};
 use kassa_shop::machine::encode;
 use kassa_shop::order::CartSet;
 use std::collections::BTreeMap;
@@ -91,24 +89,6 @@ impl Shards {
                 Box::new(pages(group.state()).chain([vec![new_checkpoint(group, replica, members)]]))
             }
         }
-    }
-
-    /// Collects all of [`Self::export_pages`], and starts a new ledger epoch at `now`. Kept for compatibility with release 0.2.0.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn export(
-        &self,
-        shard: Shard,
-        pods: &[PodId],
-        replaced: &BTreeMap<PodId, Replacement>,
-        now: LedgerTime,
-    ) -> Vec<(Bytes, Bytes)> {
-        let mut records: Vec<_> = self.export_pages(shard, pods, replaced).flatten().collect();
-        let has_ledger = matches!(shard.module, Module::Stock | Module::Payment);
-        for (_, head) in records.iter_mut().filter(|(key, _)| has_ledger && key[..] == [ledger::HEAD]) {
-            *head = Ledger::with_new_epoch(head, now);
-        }
-        records
     }
 
     fn export_cluster(

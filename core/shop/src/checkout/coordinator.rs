@@ -189,11 +189,6 @@ impl<R> Coordinator<R> {
     pub fn is_overdue(&self, now: Time, txn: TxnId) -> bool {
         self.txns.get(&txn).is_some_and(|txn| txn.is_overdue(now))
     }
-    /// Whether the stock shard has yet to acknowledge the outcome of some transaction.
-    #[must_use]
-    pub fn has_open(&self, stock: ShardNo) -> bool {
-        self.open.lowest(stock).is_some()
-    }
     /// The watermark for a stock shard: the transaction id below which that shard may drop its reservations. Each
     /// transaction below the watermark is either confirmed at that shard or will never be charged.
     #[must_use]

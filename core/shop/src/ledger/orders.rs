@@ -177,16 +177,3 @@ impl Decision {
         if self.payment == Some(Payment::Wallet) { refund.amount } else { refund.wallet_part }
     }
 }
-
-// Release 0.2.0 exported these methods. They cover only the events of that release, each of which has one move.
-#[doc(hidden)]
-impl OrderEvent {
-    #[must_use]
-    pub fn moves(&self, order: &Order) -> (Move, UnitsByAccount) {
-        Decision::about(order, self.clone()).apply(&mut order.clone()).swap_remove(0)
-    }
-
-    pub fn apply_to(&self, order: &mut Order) {
-        Decision::about(order, self.clone()).apply(order);
-    }
-}

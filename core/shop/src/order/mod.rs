@@ -56,12 +56,8 @@ pub use ids::{CLOSE_ID, line_id, mint_cart_id, mint_id, parse_cart_id, receipt_i
 pub use set::{CartSet, Line};
 pub use store::{CARTS, CartStore, decode_body, derived, item_of, record_key};
 
-// Release 0.2.0 exported these items under these names.
 #[doc(hidden)]
-pub use {
-    CARTS as ORDERS, CartSet as OrderSet, CartState as OrderState, CartStore as OrderStore,
-    mint_cart_id as mint_order_id, parse_cart_id as parse_order_id,
-};
+pub use crate::compat::{ORDERS, OrderSet, OrderState, OrderStore, mint_order_id, parse_order_id};
 
 use super::receipt::{Generation, Receipt, ReceiptLine};
 use kassa_contract::money::Money;

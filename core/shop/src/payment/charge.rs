@@ -53,7 +53,7 @@ impl Payments {
         view: &mut State,
         Charge { key, order, receipt, total }: &Charge,
     ) -> RuleResult<(Promise, User, Before, CartPayments)> {
-        let Ok(mut payments) = self.order(view, order) else { return Err(Outcome::Aborted) };
+        let Ok(mut payments) = self.payments_of(view, order) else { return Err(Outcome::Aborted) };
         if let Some(total) = Self::stored_checkout(view, &payments, order, *key) {
             return Err(Outcome::AlreadyPaid(total));
         }

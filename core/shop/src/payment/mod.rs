@@ -52,12 +52,9 @@ pub use records::{
     CartPayments, CartRef, KeyAnswer, KeyEntry, User, cart_of_key, cart_payments, is_overwritten,
 };
 
-// Release 0.2.0 exported these items under these names.
 #[doc(hidden)]
-pub use {
-    crate::batch::BATCHES, crate::receipt::CartPayment as Payment, CARTS as ORDERS,
-    CartPayments as OrderPayments, CartRef as OrderRef, ReservedPurchase as Place,
-    cart_of_key as order_of_key, cart_payments as order_payments,
+pub use crate::compat::{
+    BATCHES, OrderPayments, OrderRef, PAYMENT_ORDERS as ORDERS, Payment, Place, order_of_key, order_payments,
 };
 
 use super::batch::{BatchRecord, Load, newest_covering, store_batch};
@@ -133,12 +130,6 @@ impl Outcome {
     pub fn sale(&self) -> Option<(Option<Currency>, Money)> {
         let Self::Decided(order) = self else { return None };
         order.is_newly_paid().then_some((order.currency, order.total))
-    }
-
-    /// The total of the order that was just paid, if that order names no currency. Otherwise zero.
-    #[must_use]
-    pub fn sold(&self) -> Money {
-        if let Some((None, total)) = self.sale() { total } else { Money::ZERO }
     }
 }
 
@@ -245,7 +236,7 @@ impl Payments {
     }
 
     /// The payments for this incarnation of the cart. Fails with `Overwritten` if the shard knows a newer incarnation.
-    pub fn order(&self, view: &mut impl View, order: &CartRef) -> Result<CartPayments, Outcome> {
+    pub fn payments_of(&self, view: &mut impl View, order: &CartRef) -> Result<CartPayments, Outcome> {
         if self.order_batch(&order.order).is_some_and(|batch| batch.incarnation > order.incarnation) {
             return Err(Outcome::Overwritten);
         }
@@ -260,7 +251,7 @@ impl Payments {
     /// The stored answer to a `pay` or `cancel` of the cart under `key`, if that request took effect.
     pub fn credited(&self, view: &mut State, order: &CartRef, key: OpId) -> Option<Answer> {
         let user = self.user(view, &order.user)?.incarnation;
-        let payments = self.order(view, order).ok()?;
+        let payments = self.payments_of(view, order).ok()?;
         Self::stored_credit(view, &payments, order, key, user)
     }
 
@@ -357,7 +348,7 @@ impl Payments {
         order: &CartRef,
     ) -> RuleResult<(User, Before, CartPayments)> {
         let (user, before) = self.read_existing(view, &order.user)?;
-        let payments = self.order(view, order)?;
+        let payments = self.payments_of(view, order)?;
         if let Some(answer) = Self::stored_credit(view, &payments, order, key, user.incarnation) {
             return Err(Outcome::Done(answer));
         }
@@ -406,7 +397,7 @@ impl Payments {
     }
 
     fn close(&mut self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
-        let mut payments = self.order(view, order)?;
+        let mut payments = self.payments_of(view, order)?;
         let removed = Outcome::Done(Answer::OrderRemoved(order.order.clone()));
         if payments.find_key(view.time, key).is_some_and(|entry| entry.answer == KeyAnswer::Removed) {
             return Ok(removed);
@@ -428,7 +419,7 @@ impl Payments {
     /// Replaces a cart's edits with the resulting lines, which `receipt` has. Aborts if the cart was charged,
     /// compacted, removed or overwritten since those lines were read.
     fn fold(&mut self, view: &mut State, order: &CartRef, receipt: &Receipt) -> Outcome {
-        let Ok(mut payments) = self.order(view, order) else { return Outcome::Aborted };
+        let Ok(mut payments) = self.payments_of(view, order) else { return Outcome::Aborted };
         if payments.closed || payments.charge().is_some() || payments.generation() != receipt.generation {
             return Outcome::Aborted;
         }

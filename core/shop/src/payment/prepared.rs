@@ -91,7 +91,7 @@ impl Payments {
     pub(super) fn commit(&mut self, view: &mut State, txn: TxnId) -> Outcome {
         let Some(promise) = self.take_promise(view, txn) else { return Outcome::Acknowledged };
         let Promise { order, total, user_incarnation, debits, .. } = &promise;
-        let payments = self.order(view, order).ok();
+        let payments = self.payments_of(view, order).ok();
         let (user, before) = self.users.read(view, &order.user.0);
         let mut user = user.filter(|user| user.incarnation == *user_incarnation);
         // If `payments` is `None`, a batch of test data has overwritten the cart since the vote. The charge counts as

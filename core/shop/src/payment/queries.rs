@@ -35,7 +35,7 @@ impl Payments {
             }
             Query::Status(order) => {
                 let user = self.existing(view, &order.user)?;
-                let mut payments = self.order(view, order)?;
+                let mut payments = self.payments_of(view, order)?;
                 if payments.closed {
                     return Err(Refusal::OrderNotFound(order.order.clone()).into());
                 }

@@ -12,7 +12,7 @@ use kassa_protocols::tables::State;
 impl Payments {
     /// Whether the cart is paid, or a checkout under `key` has taken effect.
     pub fn is_repeat(&self, view: &mut State, order: &CartRef, key: OpId) -> bool {
-        self.order(view, order)
+        self.payments_of(view, order)
             .is_ok_and(|it| it.charge().is_some() || Self::stored_checkout(view, &it, order, key).is_some())
     }
 
@@ -56,7 +56,7 @@ impl Payments {
 
     /// Whether the edit `key` is included in the cart's newest receipt or in an earlier one.
     pub fn has_edited(&self, view: &mut State, order: &CartRef, key: OpId) -> bool {
-        let Ok(payments) = self.order(view, order) else { return false };
+        let Ok(payments) = self.payments_of(view, order) else { return false };
         let mut receipts = payments.payments.iter().filter_map(|payment| payment.receipt.as_ref());
         receipts.any(|receipt| receipt.covers(key))
             || payments.has_more_keys && keys::find(view, key, order.incarnation).is_some()
@@ -81,7 +81,7 @@ impl Payments {
     }
 
     pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
-        let payments = self.order(view, order)?;
+        let payments = self.payments_of(view, order)?;
         if let Some(total) = Self::stored_checkout(view, &payments, order, key) {
             return Ok(Outcome::AlreadyPaid(total));
         }

@@ -74,7 +74,7 @@ impl Payments {
     /// Whether money was paid for the cart in advance with `pay`, and still counts: no checkout has used it, and no
     /// batch of test data has overwritten the user since.
     pub fn is_prepaid(&self, state: &mut State, cart: &CartRef) -> bool {
-        let found = self.user(state, &cart.user).zip(self.order(state, cart).ok());
+        let found = self.user(state, &cart.user).zip(self.payments_of(state, cart).ok());
         found.is_some_and(|(user, mut record)| {
             record.standing(user.incarnation).is_some_and(|it| it.receipt.is_none())
         })

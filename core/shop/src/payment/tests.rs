@@ -92,7 +92,7 @@ fn an_edit_from_before_a_cancel_is_no_part_of_what_it_opened() {
     shop.run(&charge(2, txn(1, 1), None));
     shop.run(&Command::Cancel { key: OpId(3), order: order() });
     let view = &mut shop.state;
-    let payments = shop.payments.order(view, &order()).expect("paid");
+    let payments = shop.payments.payments_of(view, &order()).expect("paid");
     let (cancelled, opened) = (ShardTime(1_000), Some(txn(1, 1)));
     let may_edit = |generation, stamp: u64| payments.may_edit(generation, ShardTime(stamp), cancelled);
     assert!(!may_edit(opened, 999), "it may have been refused as the order was paid");
@@ -246,7 +246,7 @@ fn what_was_promised_before_a_batch_is_charged_as_if_before_it() {
     assert_eq!(shop.run(&Command::Commit(txn(1, 1))), Outcome::Charged(Money::whole(4)));
     let view = &mut shop.state;
     assert_eq!(shop.payments.user(view, &"3".into()).expect("in the batch").credit, Money::whole(30));
-    let paid = shop.payments.order(view, &order).expect("not overwritten");
+    let paid = shop.payments.payments_of(view, &order).expect("not overwritten");
     assert_eq!(paid.charge().expect("charged").txn, txn(1, 1));
     assert_eq!(paid.payments[0].user_incarnation, Incarnation(1));
 }

@@ -228,7 +228,7 @@ fn same_payment(
     )?;
 
     let view = &mut View(&mut old.records);
-    let (was, is) = (old.machine.order(view, old_order).ok(), payments.order(new, &order).ok());
+    let (was, is) = (old.machine.order(view, old_order).ok(), payments.payments_of(new, &order).ok());
     same("the removal of order ", id, &was.as_ref().map(|it| it.closed), &is.as_ref().map(|it| it.closed))?;
     let (Some(was), Some(is)) = (was, is) else { return Ok(()) };
     if was_paid {

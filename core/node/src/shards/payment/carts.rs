@@ -126,7 +126,7 @@ impl PaymentShard {
 
     /// The cart's payment records. `None` if a newer batch of test data has replaced the cart.
     pub(super) fn payments_of(&mut self, order: &CartRef) -> Option<CartPayments> {
-        self.service.look(|payments, view| payments.order(view, order).ok())
+        self.service.look(|payments, view| payments.payments_of(view, order).ok())
     }
 
     fn is_paid(&mut self, id: &OrderId) -> bool {

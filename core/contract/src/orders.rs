@@ -73,8 +73,7 @@ extensible! {
         pub metadata: Metadata,
         /// The part of the total that the wallet pays, if an outside provider takes the rest.
         ///
-        /// Zero for an order with [`Payment::Wallet`]. [`Self::wallet_amount`] gives the right amount for both kinds of
-        /// order.
+        /// Zero if the wallet pays everything ([`Payment::Wallet`]). [`Self::wallet_amount`] is right in both cases.
         pub wallet_part: Money,
         /// When the hold was captured, if that happened at cluster level 3 or later.
         pub captured_at: Option<LedgerTime>,

@@ -29,6 +29,7 @@ extensible! {
         /// need not look the order up.
         pub currency: Option<Currency>,
         pub tax: Money,
+        /// Zero if the wallet paid everything, as in the order.
         pub wallet_part: Money,
         /// When the hold was captured. `None` for other events, and for captures before cluster level 3, when orders
         /// had no field for that time.

@@ -4,7 +4,7 @@
 //! commit ([`super::prepared`]), the check is a vote, and the second step follows the coordinator's decision.
 
 use super::records::{CartPayments, CartRef, KeyAnswer, User};
-use super::{Outcome, Payments, RuleResult};
+use super::{MayEndEarly, Outcome, Payments};
 use crate::ledger::{Before, CartEvent};
 use crate::receipt::{CartPayment, Receipt};
 use kassa_contract::money::Money;
@@ -39,7 +39,7 @@ pub struct Promise {
 }
 
 impl Payments {
-    pub(super) fn charge(&mut self, view: &mut State, charge: &Charge) -> RuleResult {
+    pub(super) fn charge(&mut self, view: &mut State, charge: &Charge) -> MayEndEarly {
         let (promise, user, before, payments) = self.check_charge(view, charge)?;
         Ok(self.carry_out(view, promise, &before, Some(user), Some(payments)))
     }
@@ -52,7 +52,7 @@ impl Payments {
         &self,
         view: &mut State,
         Charge { key, order, receipt, total }: &Charge,
-    ) -> RuleResult<(Promise, User, Before, CartPayments)> {
+    ) -> MayEndEarly<(Promise, User, Before, CartPayments)> {
         let Ok(mut payments) = self.payments_of(view, order) else { return Err(Outcome::Aborted) };
         if let Some(total) = Self::stored_checkout(view, &payments, order, *key) {
             return Err(Outcome::AlreadyPaid(total));

@@ -226,21 +226,6 @@ impl Command {
         }
     }
 
-    /// Whom the command's ledger entries name.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "few commands have an actor")]
-    pub(super) fn actor(&self) -> Option<&Actor> {
-        match self {
-            Self::Put { adjustment: Some(adjustment), .. } | Self::Adjust { adjustment, .. } => {
-                adjustment.actor.as_ref()
-            }
-            Self::Refund { refund, .. } | Self::RefundTaxedByLines { refund, .. } => refund.actor.as_ref(),
-            Self::Ship { shipment, .. } => shipment.actor.as_ref(),
-            Self::Correct { request, .. } | Self::Track { request, .. } => request.actor.as_ref(),
-            Self::AddFundsBy { actor, .. } | Self::PayBy { actor, .. } => Some(actor),
-            _ => None,
-        }
-    }
-
     /// Describes for operators how the command affects this user. `None` if it does not.
     #[must_use]
     pub fn describe(self, id: &UserId) -> Option<String> {

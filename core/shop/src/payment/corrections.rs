@@ -2,7 +2,7 @@
 //! no id of its own.
 
 use super::shipments::{check_standing, exceeds_limits};
-use super::{Payments, RuleResult, User, orders};
+use super::{MayEndEarly, Payments, User, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::orders::{
     Correction, CorrectionRequest, Locator, Order, Refund, Shipment, Tracking, Void,
@@ -26,7 +26,7 @@ impl Payments {
         order: &Locator,
         asked: &CorrectionRequest,
         empty: EmptyReference,
-    ) -> RuleResult {
+    ) -> MayEndEarly {
         let record = orders::existing(view, order)?;
         let (order, time, version) = (&record.order, self.ledger.head().time, record.order.version + 1);
         let event = match asked.correction.clone() {
@@ -50,7 +50,7 @@ fn void_refund(
     asked: &CorrectionRequest,
     void: Void,
     customer: &User,
-) -> RuleResult<OrderEvent> {
+) -> MayEndEarly<OrderEvent> {
     let refund = order.refunds.iter().find(|it| it.id == asked.id).ok_or(Declined::RefundNotFound)?;
     if refund.voided.is_some() {
         return Err(orders::repeated(order));
@@ -62,7 +62,7 @@ fn void_refund(
     Ok(OrderEvent::RefundVoided(Refund { voided: Some(void), ..refund.clone() }))
 }
 
-fn void_shipment(order: &Order, asked: &CorrectionRequest, void: Void) -> RuleResult<OrderEvent> {
+fn void_shipment(order: &Order, asked: &CorrectionRequest, void: Void) -> MayEndEarly<OrderEvent> {
     let index = order.shipments.iter().position(|it| it.id == asked.id).ok_or(Declined::ShipmentNotFound)?;
     let (earlier, shipment) = (&order.shipments[..index], &order.shipments[index]);
     if shipment.voided.is_some() {
@@ -98,7 +98,7 @@ fn track(
     asked: &CorrectionRequest,
     tracking: Tracking,
     empty: EmptyReference,
-) -> RuleResult<OrderEvent> {
+) -> MayEndEarly<OrderEvent> {
     let shipment = order.shipments.iter().find(|it| it.id == asked.id).ok_or(Declined::ShipmentNotFound)?;
     check_standing(order, shipment)?;
     match shipment.current_reference().filter(|_| shipment.is_tracked() || empty == EmptyReference::Final) {

@@ -69,7 +69,7 @@ use corrections::EmptyReference;
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{Account, AccountId, Balance, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
-use kassa_contract::orders::Order;
+use kassa_contract::orders::{Actor, Order};
 use kassa_contract::request::{Answer, OrderId, Refusal, UserId, batch_index};
 use kassa_contract::v1::Declined;
 use kassa_protocols::collect::CollectTree;
@@ -157,8 +157,9 @@ impl From<Result<Answer, Refusal>> for Outcome {
     }
 }
 
-/// The result of a rule that can end early. `Err` is the outcome to report then, such as a refusal.
-type RuleResult<T = Outcome> = Result<T, Outcome>;
+/// The result of a rule that can end early. `Err` is the outcome to report then, and need not be a failure: it is
+/// a refusal, or the answer to a repeat of a request that has succeeded.
+type MayEndEarly<T = Outcome> = Result<T, Outcome>;
 
 /// The state machine of a payment shard.
 #[derive(Debug, Default)]
@@ -346,7 +347,7 @@ impl Payments {
         view: &mut State,
         key: OpId,
         order: &CartRef,
-    ) -> RuleResult<(User, Before, CartPayments)> {
+    ) -> MayEndEarly<(User, Before, CartPayments)> {
         let (user, before) = self.read_existing(view, &order.user)?;
         let payments = self.payments_of(view, order)?;
         if let Some(answer) = Self::stored_credit(view, &payments, order, key, user.incarnation) {
@@ -358,7 +359,7 @@ impl Payments {
         Ok((user, before, payments))
     }
 
-    fn pay_order(&mut self, view: &mut State, key: OpId, order: &CartRef, amount: Money) -> RuleResult {
+    fn pay_order(&mut self, view: &mut State, key: OpId, order: &CartRef, amount: Money) -> MayEndEarly {
         let (mut user, before, mut payments) = self.open_cart(view, key, order)?;
         match payments.standing(user.incarnation) {
             Some(standing) if standing.amount != amount => return Err(Refusal::PaymentMismatch.into()),
@@ -381,7 +382,7 @@ impl Payments {
         Ok(Outcome::Done(Answer::Credit { user: order.user.clone(), credit: user.credit }))
     }
 
-    fn cancel(&mut self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
+    fn cancel(&mut self, view: &mut State, key: OpId, order: &CartRef) -> MayEndEarly {
         let (mut user, before, mut payments) = self.open_cart(view, key, order)?;
         let standing = payments.standing(user.incarnation).filter(|p| p.user_incarnation == user.incarnation);
         let payment = standing.ok_or(Refusal::PaymentNotFound)?;
@@ -396,7 +397,7 @@ impl Payments {
         Ok(Outcome::Done(Answer::Credit { user: order.user.clone(), credit }))
     }
 
-    fn close(&mut self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
+    fn close(&mut self, view: &mut State, key: OpId, order: &CartRef) -> MayEndEarly {
         let mut payments = self.payments_of(view, order)?;
         let removed = Outcome::Done(Answer::OrderRemoved(order.order.clone()));
         if payments.find_key(view.time, key).is_some_and(|entry| entry.answer == KeyAnswer::Removed) {
@@ -451,19 +452,30 @@ impl Payments {
         }
     }
 
-    /// Passes a command to its rule.
-    fn run(&mut self, cx: &mut Context, command: &Command) -> RuleResult {
+    /// Runs a rule whose ledger entries name `actor`.
+    fn acting_as<T>(&mut self, actor: Option<&Actor>, rule: impl FnOnce(&mut Self) -> T) -> T {
+        self.ledger.actor = actor.cloned();
+        let result = rule(self);
+        self.ledger.actor = None;
+        result
+    }
+
+    /// Turns a logged command into its rule, its actor, and the version of the rule, such as a [`TaxRule`]. No rule knows
+    /// which variant was logged.
+    fn run(&mut self, cx: &mut Context, command: &Command) -> MayEndEarly {
         if self.votes.forbid(command) {
             return Err(Outcome::Aborted);
         }
         let view = &mut *cx.records;
         Ok(match command {
             Command::CreateUser { user } => self.create(view, user),
-            Command::AddFunds { key, user, amount } | Command::AddFundsBy { key, user, amount, .. } => {
-                self.add_funds(cx, *key, user, *amount).into()
+            Command::AddFunds { key, user, amount } => self.add_funds(cx, *key, user, *amount).into(),
+            Command::AddFundsBy { key, user, amount, actor } => {
+                self.acting_as(Some(actor), |it| it.add_funds(cx, *key, user, *amount)).into()
             }
-            Command::Pay { key, user, amount } | Command::PayBy { key, user, amount, .. } => {
-                self.pay(cx, *key, user, *amount).into()
+            Command::Pay { key, user, amount } => self.pay(cx, *key, user, *amount).into(),
+            Command::PayBy { key, user, amount, actor } => {
+                self.acting_as(Some(actor), |it| it.pay(cx, *key, user, *amount)).into()
             }
             Command::PayOrder { key, order, amount } => self.pay_order(view, *key, order, *amount)?,
             Command::Cancel { key, order } => self.cancel(view, *key, order)?,
@@ -492,21 +504,31 @@ impl Payments {
                 self.ledger.trim(view, *before);
                 self.query(view, &Query::Ledger(LedgerOp::Head))
             }
-            Command::Put { user, adjustment } => self.put(view, user, adjustment.as_ref()).into(),
-            Command::Adjust { user, adjustment } => self.adjust(view, user, adjustment).into(),
+            Command::Put { user, adjustment } => {
+                let actor = adjustment.as_ref().and_then(|it| it.actor.as_ref());
+                self.acting_as(actor, |it| it.put(view, user, adjustment.as_ref())).into()
+            }
+            Command::Adjust { user, adjustment } => {
+                self.acting_as(adjustment.actor.as_ref(), |it| it.adjust(view, user, adjustment)).into()
+            }
             Command::Place(place) => self.place(view, place)?,
             Command::Capture { order, reference } => self.capture(view, order, reference.as_ref())?,
             Command::Release(order) => self.release(view, order)?,
-            Command::Refund { order, refund } => self.refund(view, order, refund, TaxRule::ByOrder)?,
-            Command::RefundTaxedByLines { order, refund } => {
-                self.refund(view, order, refund, TaxRule::ByLines)?
+            Command::Refund { order, refund } | Command::RefundTaxedByLines { order, refund } => {
+                let tax = if matches!(command, Command::Refund { .. }) {
+                    TaxRule::ByOrder
+                } else {
+                    TaxRule::ByLines
+                };
+                self.acting_as(refund.actor.as_ref(), |it| it.refund(view, order, refund, tax))?
             }
-            Command::Ship { order, shipment } => self.ship(view, order, shipment)?,
-            Command::Correct { order, request } => {
-                self.correct(view, order, request, EmptyReference::Final)?
+            Command::Ship { order, shipment } => {
+                self.acting_as(shipment.actor.as_ref(), |it| it.ship(view, order, shipment))?
             }
-            Command::Track { order, request } => {
-                self.correct(view, order, request, EmptyReference::Replaced)?
+            Command::Correct { order, request } | Command::Track { order, request } => {
+                let is_track = matches!(command, Command::Track { .. });
+                let empty = if is_track { EmptyReference::Replaced } else { EmptyReference::Final };
+                self.acting_as(request.actor.as_ref(), |it| it.correct(view, order, request, empty))?
             }
             Command::Extend { order, until, now } => self.extend(view, order, *until, *now)?,
             Command::Upgrade => {
@@ -537,10 +559,7 @@ impl Machine for Payments {
     const WATCHED: Option<u8> = Some(CARTS);
 
     fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {
-        self.ledger.actor = command.actor().cloned();
-        let result = self.run(cx, command);
-        self.ledger.actor = None;
-        result.unwrap_or_else(|outcome| outcome)
+        self.run(cx, command).unwrap_or_else(|early| early)
     }
 
     fn next_deadline(&self, now: LedgerTime) -> Option<(LedgerTime, Command)> {
@@ -548,7 +567,7 @@ impl Machine for Payments {
     }
 
     fn query(&self, view: &mut impl View, query: &Query) -> Outcome {
-        self.answer(view, query).unwrap_or_else(|outcome| outcome)
+        self.answer(view, query).unwrap_or_else(|early| early)
     }
 
     fn cold_read(outcome: &Outcome) -> Option<&ColdRead> {

@@ -8,7 +8,7 @@
 //! counts as made before the batch.
 
 use super::charge::{Charge, Promise, stock_shards};
-use super::{Command, Outcome, PREPARED, Payments, RuleResult};
+use super::{Command, MayEndEarly, Outcome, PREPARED, Payments};
 use crate::ledger::Accounts;
 use crate::machine::{decode, encode};
 use crate::record::{txn_from_key, txn_key};
@@ -70,7 +70,7 @@ impl Payments {
     }
 
     /// Votes on a charge. A yes vote is stored and locks the user. Any outcome but `Prepared` is a no.
-    pub(super) fn prepare(&mut self, view: &mut State, charge: &Charge) -> RuleResult {
+    pub(super) fn prepare(&mut self, view: &mut State, charge: &Charge) -> MayEndEarly {
         let (promise, ..) = self.check_charge(view, charge)?;
         let txn = promise.receipt.txn;
         view.set(prepared_key(txn), encode(&promise));

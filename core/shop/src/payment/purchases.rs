@@ -6,7 +6,7 @@
 
 use super::holds::why_not_held;
 use super::orders::{self, OrderRecord};
-use super::{Outcome, Payments, RuleResult, User, claims};
+use super::{MayEndEarly, Outcome, Payments, User, claims};
 use crate::context::View;
 use crate::delivery::by_shard;
 use crate::ledger::{Accounts, Decision, Move, OrderEvent};
@@ -84,7 +84,7 @@ fn replaced_hold(view: &mut impl View, purchase: &Purchase) -> Result<Option<Box
 
 impl Payments {
     /// Decides a purchase: checks the id, the replaced hold, the limits, the total and the credit, and then stores the order.
-    pub(super) fn place(&mut self, view: &mut State, place: &ReservedPurchase) -> RuleResult {
+    pub(super) fn place(&mut self, view: &mut State, place: &ReservedPurchase) -> MayEndEarly {
         let (purchase, at) = (&place.purchase, Ref::of(&place.purchase.name));
         if let Some(before) = orders::find(view, at) {
             return Ok(repeat_of(before.order, purchase).into());
@@ -127,7 +127,7 @@ impl Payments {
         mut order: Order,
         user: User,
         place: &ReservedPurchase,
-    ) -> RuleResult<Box<Order>> {
+    ) -> MayEndEarly<Box<Order>> {
         let (old_txn, stock_shards) = hold.reserved.expect("a hold has reserved its units");
         let shards: Vec<ShardNo> = by_shard(hold.order.units(), stock_shards).into_keys().collect();
         if let Some(&shard) = shards.iter().find(|shard| self.outbox.is_full(**shard)) {

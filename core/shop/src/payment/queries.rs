@@ -1,6 +1,6 @@
 //! The queries that a payment shard answers.
 
-use super::{CartRef, Command, Outcome, Payments, RuleResult, orders, placed_before};
+use super::{CartRef, Command, MayEndEarly, Outcome, Payments, orders, placed_before};
 use crate::batch::{BatchRecord, Load};
 use crate::context::View;
 use crate::ledger::{Accounts, Ledger, Read, find_adjustment};
@@ -27,7 +27,7 @@ pub enum Query {
 
 impl Payments {
     /// Answers a query. The error is a refusal, or says that a batch of test data has overwritten the cart.
-    pub(super) fn answer(&self, view: &mut impl View, query: &Query) -> RuleResult {
+    pub(super) fn answer(&self, view: &mut impl View, query: &Query) -> MayEndEarly {
         match query {
             Query::User(id) => {
                 let user = self.existing(view, id)?;

@@ -4,7 +4,7 @@
 
 use super::lines::LineFinder;
 use super::wallet::Income;
-use super::{Payments, RuleResult, User, orders};
+use super::{MayEndEarly, Payments, User, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
@@ -33,7 +33,7 @@ impl Payments {
         order: &Locator,
         asked: &RefundRequest,
         rule: TaxRule,
-    ) -> RuleResult {
+    ) -> MayEndEarly {
         let (record, request) = (orders::existing(view, order)?, asked.fingerprint());
         let order = &record.order;
         match order.refunds.iter().find(|it| it.id == asked.id) {

@@ -2,7 +2,7 @@
 //! paid.
 
 use super::records::{KeyAnswer, KeyEntry};
-use super::{CartPayments, CartRef, Outcome, Payments, RuleResult};
+use super::{CartPayments, CartRef, MayEndEarly, Outcome, Payments};
 use crate::keys;
 use kassa_contract::money::Money;
 use kassa_contract::request::Answer;
@@ -80,7 +80,7 @@ impl Payments {
         Outcome::AlreadyPaid(total)
     }
 
-    pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
+    pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &CartRef) -> MayEndEarly {
         let payments = self.payments_of(view, order)?;
         if let Some(total) = Self::stored_checkout(view, &payments, order, key) {
             return Ok(Outcome::AlreadyPaid(total));

@@ -2,7 +2,7 @@
 //! unit is both shipped and put on sale again.
 
 use super::lines::LineFinder;
-use super::{Payments, RuleResult, orders};
+use super::{MayEndEarly, Payments, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::orders::{
     LineName, Locator, Order, OrderState, SHIPMENTS_MAX, SHIPPED_LINES_MAX, Shipment, ShipmentRequest,
@@ -11,7 +11,7 @@ use kassa_contract::v1::Declined;
 use kassa_protocols::tables::State;
 
 impl Payments {
-    pub(super) fn ship(&mut self, view: &mut State, order: &Locator, asked: &ShipmentRequest) -> RuleResult {
+    pub(super) fn ship(&mut self, view: &mut State, order: &Locator, asked: &ShipmentRequest) -> MayEndEarly {
         let (record, request) = (orders::existing(view, order)?, asked.fingerprint());
         let order = &record.order;
         if let Some(before) = order.shipments.iter().find(|it| it.id == asked.id) {
@@ -59,7 +59,7 @@ pub(super) fn exceeds_limits(earlier: &[Shipment], lines: usize) -> bool {
 }
 
 /// Refuses a request that takes a voided shipment for real. On a success, the parcel would leave while its units are committed.
-pub(super) fn check_standing(order: &Order, shipment: &Shipment) -> RuleResult<()> {
+pub(super) fn check_standing(order: &Order, shipment: &Shipment) -> MayEndEarly<()> {
     if shipment.voided.is_some() { Err(orders::declined(order, Declined::ShipmentVoided)) } else { Ok(()) }
 }
 

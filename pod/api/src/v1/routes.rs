@@ -56,21 +56,11 @@ struct Kind {
     is_purchase: bool,
 }
 
-/// Expands an order's path to the paths of all routes for that order, arranged as [`Routes::add_order`] expects.
-macro_rules! order_paths {
-    ($order:literal) => {
-        [
-            $order,
-            concat!($order, "/capture"),
-            concat!($order, "/release"),
-            concat!($order, "/extend"),
-            concat!($order, "/refunds/{refund}"),
-            concat!($order, "/shipments/{shipment}"),
-            concat!($order, "/refunds/{refund}/void"),
-            concat!($order, "/shipments/{shipment}/void"),
-            concat!($order, "/shipments/{shipment}/reference"),
-        ]
-    };
+/// How a path names an order.
+#[derive(Clone, Copy)]
+enum Addressed {
+    ByCustomerAndId,
+    ByRef,
 }
 
 impl Routes<'_> {
@@ -78,26 +68,33 @@ impl Routes<'_> {
     pub fn add_all(&mut self) {
         let (item, customer) = (|it: &PathIds| ItemId(it.account()), |it: &PathIds| UserId(it.account()));
         self.write(Put, "/v1/items/{sku}", "put_item", |it, body: NewPrice| body.check(it.account(), "").map(V1Op::PutItem))
-            .gives::<Item>("Create an item, or set its name, its prices, its locations and whether it is for sale.", &[VersionMismatch, TooManyLocations]);
+            .gives::<Item>("Create an item, or set its name, its prices, its locations and whether it is for sale.",
+                &[VersionMismatch, TooManyLocations]);
         self.bulk::<ItemRows>("/v1/items", "put_items")
             .gives::<ItemsPut>("Create or change up to 128 items. Each is done or refused by itself.", &[]);
         let path = "/v1/items/{sku}/adjustments/{id}";
-        self.write_as(Warehouse, Put, path, "adjust_stock", move |it, body: StockAdjustment| Ok(V1Op::AdjustStock(item(it), body.check(it.last(), "")?)))
-            .gives::<Entry>("Add, take, count or transfer units.", &[ItemNotFound, LocationNotFound, OutOfStock, IdReused, VersionMismatch, CountBelowHeld, ItemBusy]);
+        self.write_as(Warehouse, Put, path, "adjust_stock",
+                move |it, body: StockAdjustment| Ok(V1Op::AdjustStock(item(it), body.check(it.last(), "")?)))
+            .gives::<Entry>("Add, take, count or transfer units.",
+                &[ItemNotFound, LocationNotFound, OutOfStock, IdReused, VersionMismatch, CountBelowHeld, ItemBusy]);
         self.read(path, "get_stock_adjustment", move |it| V1Op::FindStockAdjustment(item(it), it.last()))
             .gives::<Entry>("Show an adjustment of stock.", &[ItemNotFound, AdjustmentNotFound]);
 
-        self.write(Put, "/v1/customers/{customer}", "put_customer", move |it, NoFields {}| Ok(V1Op::PutCustomer(customer(it), None)))
+        self.write(Put, "/v1/customers/{customer}", "put_customer",
+                move |it, NoFields {}| Ok(V1Op::PutCustomer(customer(it), None)))
             .gives::<Customer>("Open a customer, unless there is one with this id.", &[]);
         self.bulk::<CustomerRows>("/v1/customers", "put_customers")
             .gives::<CustomersPut>("Open or adjust up to 128 customers. Each is done or refused by itself.", &[]);
         let path = "/v1/customers/{customer}/adjustments/{id}";
-        self.write(Put, path, "adjust_wallet", move |it, body: WalletAdjustment| Ok(V1Op::AdjustWallet(customer(it), body.check(it.last(), "")?)))
-            .gives::<Entry>("Add money to a wallet, or take some.", &[UserNotFound, InsufficientCredit, IdReused, TooManyCurrencies]);
+        self.write(Put, path, "adjust_wallet",
+                move |it, body: WalletAdjustment| Ok(V1Op::AdjustWallet(customer(it), body.check(it.last(), "")?)))
+            .gives::<Entry>("Add money to a wallet, or take some.",
+                &[UserNotFound, InsufficientCredit, IdReused, TooManyCurrencies]);
         self.read(path, "get_wallet_adjustment", move |it| V1Op::FindWalletAdjustment(customer(it), it.last()))
             .gives::<Entry>("Show an adjustment of a wallet.", &[UserNotFound, AdjustmentNotFound]);
 
-        self.write(Put, "/v1/customers/{customer}/orders/{id}", "place_order", |it, body: Purchase| body.into_op(it.order_name(), ""))
+        self.write(Put, "/v1/customers/{customer}/orders/{id}", "place_order",
+                |it, body: Purchase| body.into_op(it.order_name(), ""))
             .gives::<Order>(
                 "Make a purchase. A repeat shows the order as it is now.",
                 &[ItemNotFound, UserNotFound, OutOfStock, InsufficientCredit, IdReused, TotalMismatch, OrderReleased,
@@ -105,38 +102,57 @@ impl Routes<'_> {
             );
         self.bulk::<Purchases>("/v1/orders", "place_orders")
             .gives::<OrdersPlaced>("Make up to 128 purchases. Each is done or refused by itself.", &[]);
-        self.add_order(order_paths!("/v1/customers/{customer}/orders/{id}"), "");
-        self.add_order(order_paths!("/v1/orders/{ref}"), "_by_ref");
+        self.add_order(Addressed::ByCustomerAndId);
+        self.add_order(Addressed::ByRef);
     }
 
-    /// Adds the routes that act on one order. It is called once for each way to address an order: by customer and id, or
-    /// by the `ref` that kassa assigned. `by` is appended to the OpenAPI operation ids.
+    /// Adds the routes that act on one order.
     #[rustfmt::skip]
-    fn add_order(&mut self, [order, capture, release, extend, refund, shipment, void_refund, void_shipment, track]: [&'static str; 9], by: &str) {
-        self.read(order, &format!("get_order{by}"), |it| V1Op::FindOrder(it.order()))
+    fn add_order(&mut self, addressed: Addressed) {
+        macro_rules! path {
+            ($below:literal) => { match addressed {
+                Addressed::ByCustomerAndId => concat!("/v1/customers/{customer}/orders/{id}", $below),
+                Addressed::ByRef => concat!("/v1/orders/{ref}", $below),
+            } };
+        }
+        let by = match addressed { Addressed::ByCustomerAndId => "", Addressed::ByRef => "_by_ref" };
+        self.read(path!(""), &format!("get_order{by}"), |it| V1Op::FindOrder(it.order()))
             .gives::<Order>("Show an order.", &[OrderNotFound]);
-        self.write(Post, capture, &format!("capture_order{by}"), |it, body: Capture| Ok(V1Op::Capture(it.order(), body.reference.map(|it| it.0))))
-            .gives::<Order>("Sell the units of a hold. Call this once the payment is authorized, and only then take the money at the provider.", &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired, OrderReplaced]);
-        self.write(Post, release, &format!("release_order{by}"), |it, NoFields {}| Ok(V1Op::Release(it.order())))
-            .gives::<Order>("End a hold, and make sure that the order is never paid.", &[OrderNotFound, OrderPaid, OrderExpired, OrderReplaced]);
-        self.write(Put, refund, &format!("refund_order{by}"), |it, body: Refund| Ok(V1Op::Refund(it.order(), body.check(it.last())?)))
+        self.write(Post, path!("/capture"), &format!("capture_order{by}"),
+                |it, body: Capture| Ok(V1Op::Capture(it.order(), body.reference.map(|it| it.0))))
+            .gives::<Order>("Sell the units of a hold. Call this once the payment is authorized, and only then take the money at the provider.",
+                &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired, OrderReplaced]);
+        self.write(Post, path!("/release"), &format!("release_order{by}"), |it, NoFields {}| Ok(V1Op::Release(it.order())))
+            .gives::<Order>("End a hold, and make sure that the order is never paid.",
+                &[OrderNotFound, OrderPaid, OrderExpired, OrderReplaced]);
+        self.write(Put, path!("/refunds/{refund}"), &format!("refund_order{by}"),
+                |it, body: Refund| Ok(V1Op::Refund(it.order(), body.check(it.last())?)))
             .gives::<Order>(
                 "Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.",
                 &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull, AlreadyShipped, NotShipped, TooManyCurrencies, VersionMismatch],
             );
-        self.write(Post, extend, &format!("extend_order{by}"), |it, body: Extension| Ok(V1Op::Extend(it.order(), body.expires_at.0)))
-            .gives::<Order>("Move the end of a hold to a later time.", &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired, OrderReplaced]);
-        self.write_as(Warehouse, Put, shipment, &format!("ship_order{by}"), |it, body: Shipment| Ok(V1Op::Ship(it.order(), body.check(it.last())?)))
-            .gives::<Order>("Ship committed units.", &[BadLine, OrderNotFound, OrderNotPaid, IdReused, NothingToShip, OrderFull, VersionMismatch, ShipmentVoided]);
-        self.write(Post, void_refund, &format!("void_refund{by}"), |it, body: Void| Ok(V1Op::Correct(it.order(), body.of_refund(it.last()))))
+        self.write(Post, path!("/extend"), &format!("extend_order{by}"),
+                |it, body: Extension| Ok(V1Op::Extend(it.order(), body.expires_at.0)))
+            .gives::<Order>("Move the end of a hold to a later time.",
+                &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired, OrderReplaced]);
+        self.write_as(Warehouse, Put, path!("/shipments/{shipment}"), &format!("ship_order{by}"),
+                |it, body: Shipment| Ok(V1Op::Ship(it.order(), body.check(it.last())?)))
+            .gives::<Order>("Ship committed units.",
+                &[BadLine, OrderNotFound, OrderNotPaid, IdReused, NothingToShip, OrderFull, VersionMismatch, ShipmentVoided]);
+        self.write(Post, path!("/refunds/{refund}/void"), &format!("void_refund{by}"),
+                |it, body: Void| Ok(V1Op::Correct(it.order(), body.of_refund(it.last()))))
             .gives::<Order>(
                 "Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally failed or reversed its part.",
                 &[OrderNotFound, RefundNotFound, InsufficientCredit, VersionMismatch],
             );
-        self.write_as(Warehouse, Post, void_shipment, &format!("void_shipment{by}"), |it, body: Void| Ok(V1Op::Correct(it.order(), body.of_shipment(it.last()))))
-            .gives::<Order>("Take back a shipment whose parcel never left.", &[OrderNotFound, ShipmentNotFound, AlreadyReturned, OrderFull, VersionMismatch]);
-        self.write_as(Warehouse, Put, track, &format!("track_shipment{by}"), |it, body: Tracking| Ok(V1Op::Correct(it.order(), body.check(it.last())?)))
-            .gives::<Order>("Give a tracking number to a shipment that has none.", &[OrderNotFound, ShipmentNotFound, ShipmentVoided, IdReused]);
+        self.write_as(Warehouse, Post, path!("/shipments/{shipment}/void"), &format!("void_shipment{by}"),
+                |it, body: Void| Ok(V1Op::Correct(it.order(), body.of_shipment(it.last()))))
+            .gives::<Order>("Take back a shipment whose parcel never left.",
+                &[OrderNotFound, ShipmentNotFound, AlreadyReturned, OrderFull, VersionMismatch]);
+        self.write_as(Warehouse, Put, path!("/shipments/{shipment}/reference"), &format!("track_shipment{by}"),
+                |it, body: Tracking| Ok(V1Op::Correct(it.order(), body.check(it.last())?)))
+            .gives::<Order>("Give a tracking number to a shipment that has none.",
+                &[OrderNotFound, ShipmentNotFound, ShipmentVoided, IdReused]);
     }
 
     fn read(
@@ -249,7 +265,7 @@ async fn serve(
     // Looking up the request id therefore finds only the trace of the first row.
     let request = |n: u64, op: Arc<V1Op>| kassa_contract::request::Request {
         key: op.key(key),
-        op: actor.iter().fold(Op::V1(op), Op::with_actor),
+        op: if let Some(actor) = &actor { Op::V1(op).with_actor(actor) } else { Op::V1(op) },
         id: RequestId(id.0.wrapping_add(n)),
     };
     let mut results =

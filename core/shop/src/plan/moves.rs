@@ -27,11 +27,28 @@ impl Plan {
     fn under_way(&self, is_up: impl Fn(PodId) -> bool) -> BTreeMap<Shard, &Holding> {
         let goes_on = |it: &Holding| {
             let staying = it.wanted.iter().copied().filter(|&pod| Some(pod) != it.newest());
-            let is_urgent = it.spare().any(|pod| self.cannot_wait(pod));
-            it.newest().is_some_and(&is_up) && can_replace(staying, it.spare().all(&is_up), is_urgent, &is_up)
+            let leaving: Vec<PodId> = it.spare().collect();
+            it.newest().is_some_and(&is_up) && self.can_replace(staying, &leaving, &is_up)
         };
         let counts = |it: &Holding| !self.avoids_waiting() || it.is_placed || goes_on(it);
         self.moving(&is_up).filter(|(_, holding)| counts(holding)).collect_tree()
+    }
+
+    /// Whether a shard's leader can replace one member now, by the rules of [`kassa_protocols::members::Reconfiguration`].
+    /// The pods in `leaving` count as that one member.
+    fn can_replace(
+        &self,
+        staying: impl Iterator<Item = PodId>,
+        leaving: &[PodId],
+        is_up: impl Fn(PodId) -> bool,
+    ) -> bool {
+        let is_leaver_up = leaving.iter().all(|&pod| is_up(pod));
+        let members = staying.map(is_up).chain([is_leaver_up]);
+        let (up, all) = members.fold((0, 0), |(up, all), is_up| (up + usize::from(is_up), all + 1));
+        // Unless the leaver is down or cannot wait, the majority must not depend on the successor's vote.
+        let can_wait = is_leaver_up && !leaving.iter().any(|&pod| self.cannot_wait(pod));
+        let has_majority = 2 * up > all + usize::from(can_wait);
+        up == all || has_majority
     }
 
     /// Whether the plan works around pods that are down. It does with zones, where many pods may be gone at once.
@@ -178,20 +195,6 @@ impl Plan {
         let instead = spare.or_else(|| of_module().successor(&holding.wanted, gone, is_up))?;
         Some(swap(&holding.wanted, gone, instead))
     }
-}
-
-/// Whether a shard's leader can replace one member while the members `staying` stay, by the rules of
-/// [`kassa_protocols::members::Members::towards`]. `is_replaced_up` says whether the member to be replaced runs, and
-/// `is_urgent` whether that member [cannot wait](Plan::cannot_wait).
-fn can_replace(
-    staying: impl Iterator<Item = PodId>,
-    is_replaced_up: bool,
-    is_urgent: bool,
-    is_up: impl Fn(PodId) -> bool,
-) -> bool {
-    let members = staying.map(is_up).chain([is_replaced_up]);
-    let (up, all) = members.fold((0, 0_usize), |(up, all), is_up| (up + usize::from(is_up), all + 1));
-    up == all || up > if is_replaced_up && !is_urgent { all.div_ceil(2) } else { all / 2 }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! A replica's *neighbours* are the shard's other replicas in the same zone. Once the leaving pods are empty, each move
 //! either leaves a replica with fewer neighbours, or with as many on an emptier pod. So the moves come to an end.
 
-use super::{Holding, Plan, can_replace};
+use super::{Holding, Plan};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use std::cmp::Reverse;
@@ -179,7 +179,7 @@ impl<'a> Loads<'a> {
     ) -> Option<Move> {
         let can_go = |&from: &PodId| {
             let staying = wanted.iter().copied().filter(|&pod| pod != from);
-            can_replace(staying, is_up(from), self.plan.cannot_wait(from), is_up)
+            self.plan.can_replace(staying, &[from], is_up)
         };
         // In a tie, the preferred leader stays.
         let moves = wanted.iter().copied().rev().filter(can_go).filter_map(|from| {

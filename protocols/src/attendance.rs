@@ -51,8 +51,12 @@ impl Attendance {
     #[must_use]
     pub fn has_majority(&self) -> bool {
         let stays = |pod: &PodId| usize::from(pod.0) < self.stay;
-        self.missing().filter(stays).count() <= self.peers.iter().copied().filter(stays).count() / 2
-            || self.answers.values().any(|it| self.has_voters_of(it)) && !breaks::is("start-needs-first-pods")
+        let has_first_pods =
+            self.missing().filter(stays).count() <= self.peers.iter().copied().filter(stays).count() / 2;
+        if breaks::is("start-needs-first-pods") {
+            return has_first_pods;
+        }
+        has_first_pods || self.answers.values().any(|it| self.has_voters_of(it))
     }
 
     fn has_voters_of(&self, Answer { voters, is_running }: &Answer) -> bool {

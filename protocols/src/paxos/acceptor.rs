@@ -173,7 +173,8 @@ impl Replica {
             arriving.bytes += entry.weight_bytes();
             arriving.entries.push(entry);
         }
-        if arriving.next() <= lead && !breaks::is("log-adopted-in-parts") {
+        let is_incomplete = arriving.next() <= lead;
+        if is_incomplete && !breaks::is("log-adopted-in-parts") {
             self.arriving = Some(arriving);
             return true;
         }

@@ -106,7 +106,8 @@ impl Replica {
                 self.out.send_early.push((from, Message::Chosen { ballot, from: index, entries, applied }));
             }
             None => {
-                if index <= self.compacted.applied && !breaks::is("compacted-not-told") {
+                let is_compacted = index <= self.compacted.applied;
+                if is_compacted && !breaks::is("compacted-not-told") {
                     self.out.send_early.push((from, Message::Compacted(self.compacted)));
                 }
                 let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == from) else { return };

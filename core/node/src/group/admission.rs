@@ -99,7 +99,8 @@ impl Admission {
         }
         let unknown = stamp.ballot != self.ballot || stamp.refusals < self.forgotten;
         let refused = refused.is_some_and(|refused| stamp.refusals < refused.count);
-        if (unknown || refused) && !breaks::is("stale-admitted") {
+        let is_stale = unknown || refused;
+        if is_stale && !breaks::is("stale-admitted") {
             return Verdict::Stale;
         }
         if stamp.time < keys::kept_since(ShardTime(now.0.saturating_add(APPLIED_WITHIN.0))) {

@@ -32,7 +32,8 @@ impl<M: Machine, T> Snapshots for Group<M, T> {
         if first && self.discard_chunks() {
             self.chunks = Chunks::Arriving;
         }
-        if self.chunks != Chunks::Arriving && (first || !breaks::is("chunks-after-discard")) {
+        let is_expected = self.chunks == Chunks::Arriving || !first && breaks::is("chunks-after-discard");
+        if !is_expected {
             return false;
         }
         for (key, stored) in records {

@@ -35,7 +35,10 @@ impl Timeouts {
 
     /// Whether leaders should stay where they are, even if the load is uneven.
     pub fn are_elections_slow(&self) -> bool {
-        self.are_elections_slow && !breaks::is("slow-leaders-rebalanced")
+        if breaks::is("slow-leaders-rebalanced") {
+            return false;
+        }
+        self.are_elections_slow
     }
 
     /// Fits each replica's election time-out to the current speed of the disks.

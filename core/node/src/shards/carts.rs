@@ -383,8 +383,9 @@ impl CartShard {
         }
         let ends = fx.events.contains(&eventual::Event::Compared) && !breaks::is("compared-before-disk");
         let answers = fx.send.iter().any(|(_, message)| matches!(message, eventual::Message::Stored { .. }));
+        let shows = answers && !breaks::is("fetched-shown-before-disk");
         let sells = self.replica.owning().is_some() && !breaks::is("fetched-sold-before-disk");
-        if ends || sells || answers && !breaks::is("fetched-shown-before-disk") {
+        if ends || sells || shows {
             (self.has_unlogged, self.is_due) = (false, true);
         }
     }

@@ -68,7 +68,8 @@ impl Wal {
         // Decide whether the next round must wait until this log record is synced. It must after a checkpoint, which drops
         // records from memory: the tables get them only after the sync, so an earlier read would find old values. `may_overlap`
         // has the other cases.
-        if !tables.is_empty() && !breaks::is("checkpoint-overlaps")
+        let has_checkpoint = !tables.is_empty();
+        if has_checkpoint && !breaks::is("checkpoint-overlaps")
             || !records.iter().all(|(shard, record)| may_overlap(*shard, record, shards))
         {
             self.gate.wait_for(position);

@@ -134,7 +134,8 @@ pub(super) fn may_overlap(shard: Shard, record: &Record, shards: &Shards) -> boo
             let payment = shards.group(Shard { module: Module::Payment, ..shard });
             // A pod that has just been elected counts as the owner too, since it may begin to serve before the sync ends.
             let may_own = payment.map(|group| group.replica()).is_some_and(|it| {
-                it.ballot().by == it.member() && (it.is_leading() || !breaks::is("elected-owner-overlaps"))
+                let is_elected = it.ballot().by == it.member();
+                if breaks::is("elected-owner-overlaps") { is_elected && it.is_leading() } else { is_elected }
             });
             !may_own || breaks::is("received-sold-before-disk")
         }

@@ -166,9 +166,11 @@ impl<R> Coordinator<R> {
     /// Whether the cart's charge is proposed, and its client has not been answered yet.
     #[must_use]
     pub fn is_charging(&self, order: &OrderId) -> bool {
+        if breaks::is("edit-under-charge") {
+            return false;
+        }
         let txn = self.carts.get(order).and_then(|txn| self.txns.get(txn));
         txn.is_some_and(|txn| matches!(txn.phase, Phase::Charging | Phase::Confirming))
-            && !breaks::is("edit-under-charge")
     }
     /// Whether `txn` has begun here, and is neither decided nor being released.
     #[must_use]
@@ -205,7 +207,10 @@ impl<R> Coordinator<R> {
     /// Allocates the next transaction id.
     pub fn next_txn(&mut self) -> TxnId {
         let txn = self.upcoming();
-        self.next += u64::from(!breaks::is("txn-reused"));
+        if breaks::is("txn-reused") {
+            return txn;
+        }
+        self.next += 1;
         txn
     }
 

@@ -63,7 +63,8 @@ impl Payments {
         if payments.closed {
             return Err(Refusal::OrderNotFound(order.order.clone()).into());
         }
-        if receipt.generation != payments.generation() && !breaks::is("generation-ignored") {
+        let is_stale = receipt.generation != payments.generation();
+        if is_stale && !breaks::is("generation-ignored") {
             return Err(Outcome::Aborted);
         }
         let (user, before) = self.read_existing(view, &order.user)?;

@@ -53,7 +53,10 @@ impl Plan {
 
     /// Whether the plan works around pods that are down. It does with zones, where many pods may be gone at once.
     fn avoids_waiting(&self) -> bool {
-        self.has_zones() && !breaks::is("moves-wait-for-zone")
+        if breaks::is("moves-wait-for-zone") {
+            return false;
+        }
+        self.has_zones()
     }
 
     /// Whether any shard moves.

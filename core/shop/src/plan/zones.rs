@@ -72,7 +72,10 @@ impl Plan {
     /// Whether `pod` leaves a cluster with zones. A zone may be down for longer than such a pod is allowed to run.
     #[must_use]
     pub fn cannot_wait(&self, pod: PodId) -> bool {
-        !self.is_wanted(pod) && self.has_zones() && !breaks::is("leaver-waits-for-zone")
+        if breaks::is("leaver-waits-for-zone") {
+            return false;
+        }
+        !self.is_wanted(pod) && self.has_zones()
     }
 
     /// Whether half of the pods that never leave share a zone, and `pod` is in another.
@@ -93,7 +96,10 @@ impl Plan {
 
     /// Whether the cluster has zones, and `pod` has yet to say whether it has one. Such a pod is given no shard.
     pub(super) fn awaits_zone(&self, pod: PodId) -> bool {
-        !self.zones.reported.contains_key(&pod) && self.has_zones() && !breaks::is("zone-not-awaited")
+        if breaks::is("zone-not-awaited") {
+            return false;
+        }
+        !self.zones.reported.contains_key(&pod) && self.has_zones()
     }
 
     /// Records the zone that a pod has reported.

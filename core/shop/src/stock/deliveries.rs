@@ -26,7 +26,8 @@ impl Stock {
         let applied = self.mark(payment);
         let mut mark = applied;
         for Delivery { number, confirm, cause, lines } in deliveries {
-            if *number <= applied && !breaks::is("delivery-repeated") {
+            let is_repeat = *number <= applied;
+            if is_repeat && !breaks::is("delivery-repeated") {
                 continue;
             }
             mark = mark.max(*number);

@@ -176,5 +176,8 @@ impl Snapshot {
 
 /// Whether a record belongs in a snapshot.
 fn is_copied((key, _): &Change) -> bool {
-    key != META && !(key.first() == Some(&UNFINISHED) && breaks::is("copy-without-unfinished"))
+    if key.first() == Some(&UNFINISHED) && breaks::is("copy-without-unfinished") {
+        return false;
+    }
+    key != META
 }

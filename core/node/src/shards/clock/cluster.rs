@@ -148,11 +148,14 @@ impl ClusterClock {
 
     /// Whether the silent pods all share a zone, and clocks of several zones are heard. One zone may be one machine, with one clock.
     fn lacks_one_zone(&self) -> bool {
+        if breaks::is("clock-needs-lost-zone") {
+            return false;
+        }
         let span_zones = |are_heard: bool| {
             let mut pods = self.pods.iter().filter(|(pod, _)| self.readings.contains_key(pod) == are_heard);
             pods.next().is_some_and(|(_, first)| pods.any(|(_, zone)| zone != first))
         };
-        span_zones(true) && !span_zones(false) && !breaks::is("clock-needs-lost-zone")
+        span_zones(true) && !span_zones(false)
     }
 
     fn agree_on(&mut self, now: Time, time: ClusterTime) {

@@ -153,7 +153,10 @@ impl PaymentShard {
     /// Whether this pod acts as the carts' owner but cannot reach a majority. The other replicas may have a new owner, so this
     /// pod shows no cart until it has stepped down. After that it answers like any other replica, with answers marked as stale.
     fn is_cut_off_owner(&self) -> bool {
-        self.is_serving() && !self.carts.replica.reaches_majority() && !breaks::is("cut-off-owner-answers")
+        if breaks::is("cut-off-owner-answers") {
+            return false;
+        }
+        self.is_serving() && !self.carts.replica.reaches_majority()
     }
 
     /// The newest batch of test data in this shard's log that contains the cart.

@@ -41,7 +41,8 @@ impl PaymentShard {
             // The current checkpoint may still write records of replaced carts to the tables. So only prepare the scan now, and
             // read its first page at the next checkpoint.
             let batches = self.service.machine().order_batches().to_vec();
-            if newest(&batches) > Some(self.overwritten.done) && !breaks::is("overwritten-kept") {
+            let has_new_batch = newest(&batches) > Some(self.overwritten.done);
+            if has_new_batch && !breaks::is("overwritten-kept") {
                 self.overwritten.pass = Some((batches, None));
             }
             return Vec::new();

@@ -37,7 +37,10 @@ pub struct UnderWay(FxHashSet<Work>);
 
 impl UnderWay {
     pub fn has(&self, work: Work) -> bool {
-        self.0.contains(&work) && !breaks::is("copies-logged")
+        if breaks::is("copies-logged") {
+            return false;
+        }
+        self.0.contains(&work)
     }
 
     /// Records the work of a command that has just been submitted.

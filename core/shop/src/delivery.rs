@@ -119,6 +119,7 @@ impl Queues {
             queue.bytes -= delivery.bytes();
         }
         if queue.deliveries.is_empty() {
+            debug_assert_eq!(queue.bytes, 0, "a queue's size counts only its deliveries");
             self.0.remove(&shard);
         }
     }

@@ -103,6 +103,7 @@ impl SyncGate {
                 }
             }
         }
+        debug_assert!(!self.held.is_empty() || self.held_bytes == 0, "only held rounds count as held bytes");
         released
     }
 

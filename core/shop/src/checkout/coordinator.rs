@@ -277,6 +277,7 @@ impl<R> Coordinator<R> {
         }
         let mut steps = take(&mut self.spare);
         for (i, leg) in txn.legs.iter_mut().enumerate() {
+            debug_assert!(leg.units.is_sorted_by(|a, b| a.0 < b.0), "a leg has each item once, in order");
             self.open.insert(leg.shard, id);
             if !in_turn || i == 0 {
                 steps.push(reserve(now, id, leg, in_turn));
@@ -294,6 +295,7 @@ impl<R> Coordinator<R> {
     /// again before it is charged. A purchase cannot change, so it is placed at once.
     fn all_granted(&mut self, now: Time, id: TxnId) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
+        debug_assert!(txn.legs.iter().all(|leg| leg.granted.is_some()), "a sale waits for all its units");
         let Some(checkout) = &mut txn.checkout else { return Vec::new() };
         let purchase = match &checkout.subject {
             Subject::Cart(cart) => {

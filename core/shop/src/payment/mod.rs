@@ -559,6 +559,7 @@ impl Machine for Payments {
     const WATCHED: Option<u8> = Some(CARTS);
 
     fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {
+        debug_assert!(self.ledger.actor.is_none(), "an actor ends with its command");
         self.run(cx, command).unwrap_or_else(|early| early)
     }
 

@@ -78,6 +78,7 @@ impl Reservations {
 
     /// Encodes the reservations and the watermarks as records for a checkpoint. [`Self::read`] loads them again.
     pub fn records(&self) -> Records {
+        debug_assert_eq!(self.len, self.iter().count(), "`len` counts the reservations of all queues");
         let watermarks = self.watermarks().filter(|_| !breaks::is("watermark-volatile"));
         let purposes =
             to_pages(PURPOSES, self.iter().filter_map(|(txn, it)| Some((txn, it.purpose.as_ref()?))));

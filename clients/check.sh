@@ -32,7 +32,8 @@ added() { git diff --name-only --diff-filter=A 837e92ad -- "$@"; }
 mapfile -t scripts < <(added '*.[jt]s' '*.[cm][jt]s' '*.[jt]sx')
 mapfile -t python_tests < <(added 'tests/clients/*.py' 'tests/hosts/*.py' 'benches/clients/*.py')
 biome lint --error-on-warnings "${scripts[@]}"
-biome check --error-on-warnings clients tests/clients tests/hosts benches/clients
+mapfile -t console < <(git diff --name-only --diff-filter=A 72d63d33 -- 'pod/console/*.[jt]s')
+biome check --error-on-warnings clients tests/clients tests/hosts benches/clients "${console[@]}"
 npm --prefix clients/typescript run --silent build
 ruff check clients "${python_tests[@]}"
 ruff format --check clients "${python_tests[@]}"

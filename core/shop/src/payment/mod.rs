@@ -514,13 +514,11 @@ impl Payments {
             Command::Place(place) => self.place(view, place)?,
             Command::Capture { order, reference } => self.capture(view, order, reference.as_ref())?,
             Command::Release(order) => self.release(view, order)?,
-            Command::Refund { order, refund } | Command::RefundTaxedByLines { order, refund } => {
-                let tax = if matches!(command, Command::Refund { .. }) {
-                    TaxRule::ByOrder
-                } else {
-                    TaxRule::ByLines
-                };
-                self.acting_as(refund.actor.as_ref(), |it| it.refund(view, order, refund, tax))?
+            Command::Refund { order, refund } => {
+                self.acting_as(refund.actor.as_ref(), |it| it.refund(view, order, refund, TaxRule::ByOrder))?
+            }
+            Command::RefundTaxedByLines { order, refund } => {
+                self.acting_as(refund.actor.as_ref(), |it| it.refund(view, order, refund, TaxRule::ByLines))?
             }
             Command::Ship { order, shipment } => {
                 self.acting_as(shipment.actor.as_ref(), |it| it.ship(view, order, shipment))?

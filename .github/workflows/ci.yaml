@@ -34,3 +34,22 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: .ci/run
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: brew install nginx
+      - run: rustup toolchain install 1.95 --profile minimal
+      - run: cargo +1.95 build --locked --bin kassa
+      # A terminal of macOS allows this many open files.
+      - run: ulimit -Sn 256 && tests/portability/development.sh target/debug/kassa

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { setTimeout as pause } from "node:timers/promises";
+import { familyOf, waitUntilEnded } from "./processes.mjs";
 
 /** Each runner starts a cluster, creates an item that must be new, prints the directory, and waits for its input to end. */
 const RUNNERS = [
@@ -42,24 +42,6 @@ const ENDINGS = [
   (runner) => process.kill(-runner.pid, "SIGINT"),
 ];
 
-/** The parent of each living process, by process id. */
-function parents() {
-  return new Map(
-    readdirSync("/proc")
-      .filter(Number)
-      .flatMap((pid) => {
-        try {
-          const [state, parent] = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1).split(" ");
-          return state === "Z" ? [] : [[Number(pid), Number(parent)]];
-        } catch {
-          return [];
-        }
-      }),
-  );
-}
-
-const familyOf = (pid, all) => [pid, ...all.flatMap(([child, parent]) => (parent === pid ? familyOf(child, all) : []))];
-
 test("eight clusters run side by side, and leave nothing behind however their runners end", {
   timeout: 180_000,
 }, async (t) => {
@@ -73,10 +55,10 @@ test("eight clusters run side by side, and leave nothing behind however their ru
   const started = await Promise.all(RUNNERS.flatMap((command) => ENDINGS.map((end) => start(command, end))));
   await Promise.all(
     started.map(async ({ runner, data, end }) => {
-      const family = familyOf(runner.pid, [...parents()]);
+      const family = familyOf(runner.pid);
       assert.ok(family.includes(Number(readFileSync(`${data}/pod-0/pid`, "utf8"))));
       end(runner);
-      while ([...parents().keys()].some((pid) => family.includes(pid))) await pause(200, null, { signal: t.signal });
+      await waitUntilEnded(family, t.signal);
       assert.ok(!existsSync(data));
     }),
   );

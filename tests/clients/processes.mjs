@@ -1,0 +1,19 @@
+// Which processes run. `ps` also knows that on macOS, which has no /proc.
+
+import { execFileSync } from "node:child_process";
+import { setTimeout as pause } from "node:timers/promises";
+
+/** The id and the parent's id of each living process. */
+function living() {
+  const lines = execFileSync("ps", ["-A", "-o", "pid=", "-o", "ppid=", "-o", "stat="], { encoding: "utf8" });
+  return [...lines.matchAll(/(\d+) +(\d+) +[^Z ]/g)].map(([, pid, parent]) => [Number(pid), Number(parent)]);
+}
+
+/** The ids of a process and of all its descendants. */
+export function familyOf(pid, all = living()) {
+  return [pid, ...all.flatMap(([child, parent]) => (parent === pid ? familyOf(child, all) : []))];
+}
+
+export async function waitUntilEnded(pids, signal) {
+  while (living().some(([pid]) => pids.includes(pid))) await pause(200, null, { signal });
+}

@@ -167,8 +167,7 @@ impl Members {
     }
 
     /// Whether every quorum of these members intersects every quorum of `others`.
-    #[must_use]
-    pub fn overlap(&self, others: &Self) -> bool {
+    pub(crate) fn overlap(&self, others: &Self) -> bool {
         let leaves_quorum = |taken: Seats| {
             let taken = self.only(taken);
             others.is_quorum(|member| !taken.contains(member))

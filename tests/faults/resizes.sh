@@ -10,10 +10,10 @@ old=${3:+$(realpath "$3")}
 layout=abcabcabc founders=3
 pods=(0 1 2 3 4 5 6 7 8)
 zones=(a b c)
-wanted=3
+wanted=3 most=6
 
 operate() { "$kassa" "$@" --url "127.0.0.1:$((port + 100))" --url "127.0.0.1:$((port + 101))"; }
-resize() { wanted=$1 && operate scale "$wanted" >/dev/null; }
+turn_around() { wanted=$((wanted == 3 ? most : 3)) && operate scale "$wanted" >/dev/null; }
 
 # plan_has CONDITION: whether the plan of the cluster group's leader has the wanted size, and meets this condition of jq.
 plan_has() { statuses 9 | jq -e "any(.plan | .left_to_move and .pods == $wanted and ($1))" >/dev/null; }
@@ -30,17 +30,17 @@ in_a_move() {
   while [ "$SECONDS" -lt "$until" ]; do
     sleep "$((RANDOM % 3)).$((RANDOM % 10))$((RANDOM % 10))"
     if plan_has '.moving > 0'; then return; fi
-    if has_settled; then resize $((wanted == 3 ? 9 : 3)); fi
+    if has_settled; then turn_around; fi
   done
   fail 'nothing moves, and the cluster has not settled'
 }
 
 upgrade_in_a_resize() {
   buy
-  resize 6
+  turn_around
   patiently has_settled
   # The pods that leave keep running, and are upgraded too.
-  resize 3
+  turn_around
   for pod in 5 4 3 2 1 0; do
     in_a_move
     kill "${pids[pod]}"
@@ -48,6 +48,9 @@ upgrade_in_a_resize() {
     start_pod "$pod" "$(zone_of "$pod")"
     patiently ready "$pod"
   done
+  # The level rises early in a resize, so that moves follow at both levels.
+  patiently has_settled
+  turn_around
   in_a_move
   operate upgrade --yes >/dev/null
   plan_has '.left_to_move > 0' || fail 'the resize ended before the upgrade'
@@ -61,7 +64,7 @@ kill_a_slow_zone() {
   mapfile -t lost < <(pods_in "$zone")
   for pod in "${lost[@]}"; do slow_disk "$pod" "${SLOW_MS:-150}"; done
   # Every fifth kill turns the resize around, so that both directions get kills however long each takes.
-  if (($1 % 5 == 0)); then resize $((wanted == 9 ? 3 : 9)); fi
+  if (($1 % 5 == 0)); then turn_around; fi
   in_a_move
   kill_pods "${lost[@]}"
   sleep 2
@@ -77,6 +80,7 @@ for pod in 0 1 2 3 4 5; do start_pod "$pod" "$(zone_of "$pod")" "${old:-$kassa}"
 for pod in 0 1 2; do eventually ready "$pod"; done
 start_nginx
 if [ -n "$old" ]; then upgrade_in_a_resize; fi
+most=9
 for pod in 6 7 8; do start_pod "$pod" "$(zone_of "$pod")"; done
 buy
 for ((kill = 0; kill < ${KILLS:-20}; kill++)); do kill_a_slow_zone "$kill"; done

@@ -125,7 +125,7 @@ def prepare():
 prepare()
 # A lookup asks for two families of addresses, so after five questions the pod has survived two lookups.
 with pod(0, "pod-0.shop.test", "missing.test") as alone:
-    wait_for(alone, lambda: "waiting for p1" in alone.said() and names_denied.count(MISSING) >= 5)
+    wait_for(alone, lambda: "no link to p1 at missing.test" in alone.said() and names_denied.count(MISSING) >= 5)
 
 names = ["pod-0.shop.test", "pod-1.shop.test"]
 with pod(0, *names) as first, pod(1, *names):

@@ -163,7 +163,8 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
             sleep(shared.timing.dial_max).await;
         }
         let (hello, within) = (shared.meeting.lock().hello().clone(), shared.timing.handshake);
-        let connected = connect(&shared, peer, &address).await;
+        let probes = shared.meeting.lock().probes(peer);
+        let connected = connect(&shared, peer, &address, probes).await;
         let dialed = timeout(within, async {
             handshake::introduce(connected?, peer, &hello, shared.tls.as_deref()).await
         });
@@ -173,6 +174,10 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
                 Ok(()) => None,
                 Err(refusal) => Some(LinkError::Refused(refusal, Box::default())),
             },
+            // The name may be misspelled. A probe asks for names that need not exist.
+            Err(LinkError::Io(error)) if vacancy::is_unknown_name(&error) && !probes => {
+                Some(LinkError::Io(error))
+            }
             // The peer is not up yet. That needs no warning, since this pod already logs which peers it waits for.
             Err(LinkError::Io(_)) => None,
             Err(error) => Some(error),
@@ -189,9 +194,13 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
     }
 }
 
-/// Connects to a peer, and tells the meeting if the address proves vacant.
-async fn connect<M: Meeting>(shared: &Shared<M>, peer: PodId, address: &str) -> io::Result<TcpStream> {
-    let probes = shared.meeting.lock().probes(peer);
+/// Connects to a peer. If the meeting `probes` the address, tells the meeting when the address proves vacant.
+async fn connect<M: Meeting>(
+    shared: &Shared<M>,
+    peer: PodId,
+    address: &str,
+    probes: bool,
+) -> io::Result<TcpStream> {
     // Connecting has a shorter time-out of its own, so this one ends only a slow look-up of the name.
     let connecting = timeout(shared.timing.handshake + CONNECT_MAX, async {
         let address = if probes { &vacancy::absolute(address).await? } else { address };

@@ -382,12 +382,14 @@ async fn strangers_are_refused_and_the_pod_serves_on() {
 
     let mut other_cluster = hello(1, 1, 1);
     other_cluster.formed = Some(Formed::new([(PodId(0), DiskId(90)), (PodId(1), DiskId(11))].into()));
+    // The reply names this pod's cluster, so that both sides learn of the other one.
+    assert!(Raw::welcomed(zero_at, &other_cluster).is_closed());
+    assert_eq!(zero.links.foreign(), [PodId(1)]);
     let mut other_terms = hello(1, 1, 1);
     other_terms.terms = Terms::new(vec![("cluster.shards".into(), "48".into())]);
     let mut other_disk = hello(1, 1, 1);
     other_disk.disk = DiskId(99);
     for (hello, why) in [
-        (other_cluster, "it belongs to another cluster"),
         (other_terms, "cluster.shards is 48 there and 24 here"),
         (other_disk, "the disk of p1 is"),
         (hello(2, 1, 1), "p2 is not among the pods"),

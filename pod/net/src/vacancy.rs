@@ -17,8 +17,14 @@ const NO_SUCH_NAME: [&str; 5] = [
 /// does not exist.
 #[must_use]
 pub fn is_proved_by(error: &io::Error) -> bool {
+    error.kind() == ErrorKind::ConnectionRefused || is_unknown_name(error)
+}
+
+/// Whether DNS has said that the name does not exist.
+#[must_use]
+pub fn is_unknown_name(error: &io::Error) -> bool {
     let text = error.to_string();
-    error.kind() == ErrorKind::ConnectionRefused || NO_SUCH_NAME.iter().any(|end| text.ends_with(end))
+    NO_SUCH_NAME.iter().any(|end| text.ends_with(end))
 }
 
 /// Ranks the errors from the addresses of one host. An address that this machine cannot use says nothing about the host, while a

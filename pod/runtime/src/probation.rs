@@ -16,8 +16,8 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 const LASTS_S: u64 = 3_600;
-const FILE: &str = "probation";
-const FILE_TEMPORARY: &str = "probation.new";
+pub const FILE: &str = "probation";
+pub const FILE_TEMPORARY: &str = "probation.new";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Probation {

@@ -137,6 +137,10 @@ fn strangers_are_refused_with_one_line_and_the_pod_sells_on() {
         let mut other_cluster = peer(n);
         other_cluster.formed =
             Some(Formed::new([(PodId(0), DiskId(1)), (PodId(2), other_cluster.disk)].into()));
+        // A pod of another cluster gets this pod's hello, and no link.
+        let mut foreign = Raw::connect(port);
+        foreign.say(&framed(&other_cluster));
+        assert!(matches!(foreign.frame(), Some(Reply::Welcome(_))) && foreign.frame::<Reply>().is_none());
         let other_terms = Terms::new(vec![(format!("setting-{n}"), n.to_string())]);
         for stranger in [
             random_bytes(n),
@@ -145,7 +149,6 @@ fn strangers_are_refused_with_one_line_and_the_pod_sells_on() {
             framed(&Hello { pod: PodId(9), ..peer(n) }),
             framed(&Hello { pod: PodId(0), ..peer(n) }),
             framed(&Hello { disk: DiskId(5), ..peer(n) }),
-            framed(&other_cluster),
             framed(&Hello { terms: other_terms, ..peer(n) }),
             framed(&vec!["no hello"]),
         ] {
@@ -213,7 +216,7 @@ fn pods_of_another_cluster_are_refused_on_both_sides() {
     sell(ours.http(0));
 
     let intruder = other.start(2);
-    intruder.wait_line("it refuses this pod: it belongs to another cluster");
+    intruder.wait_line("it is refused: it belongs to another cluster");
     pods[0].wait_line("p2 is refused: it belongs to another cluster");
     drop(intruder);
 

@@ -260,6 +260,8 @@ pub const UNLISTED: &[&str] = &[
     "kassa_client::trial::books::OrderName",
     "kassa_client::trial::demo::Event",
     "kassa_client::trial::demo::Page",
+    // Two fields of the answer to `POST /replace`, which tests/processes/faults reads.
+    "kassa::cli::replace::NewDisk",
     // One field of `Report`, which is listed.
     "kassa_client::operate::ReportedStatus",
     // `kassa webhooks` reads the feed as any client does, and tests/processes/operators reads its file of cursors.

@@ -48,7 +48,7 @@ pub struct DiskRegistry {
     /// The disk replacements that the event loop has yet to fetch with `take_replaced`, to cut its links to the old disks.
     untaken: Vec<(PodId, Replacement)>,
     lost: LostDisks,
-    pub survey: Survey,
+    survey: Survey,
 }
 
 impl DiskRegistry {
@@ -121,6 +121,15 @@ impl DiskRegistry {
     pub fn cluster_holding(&self, plan: &Plan) -> Holding {
         let held = self.pods(plan).into_iter().map(|pod| (pod, self.count(pod))).collect_tree();
         Holding { wanted: plan.cluster_voters(), held, is_placed: true, plan: 0 }
+    }
+
+    /// What the shards' replicas say about doing without the lost disks.
+    pub const fn survey(&self) -> &Survey {
+        &self.survey
+    }
+
+    pub const fn survey_mut(&mut self) -> &mut Survey {
+        &mut self.survey
     }
 
     /// The number of the replica that `holding` assigns to this pod, if any.

@@ -178,7 +178,7 @@ impl Node {
             reads_settled: self.router.reads_settled(),
             disks: self.refills.status(&self.disks, &self.shards),
             waiting: self.disks.waiting(),
-            without_quorum: self.disks.survey.without_quorum(&self.shards),
+            without_quorum: self.disks.survey().without_quorum(&self.shards),
             plan: PlanStatus { left_to_move, deciding, shards: self.config.shards, ..plan.status() },
             level: self.level(),
             backup_ms: self.shards.cluster().backup.map(|time| time.0),

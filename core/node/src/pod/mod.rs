@@ -274,7 +274,9 @@ impl Node {
                 self.route(now, |router, pod| router.handle_response(pod, from, id, stamp, response));
             }
             Read { id, op, .. } => shards.handle_read(from, id, &op, out),
-            ReadAnswer { id, shown } if Survey::has_asked(id) => self.disks.survey.record(now, id, &shown),
+            ReadAnswer { id, shown } if Survey::has_asked(id) => {
+                self.disks.survey_mut().record(now, id, &shown)
+            }
             ReadAnswer { id, shown } => {
                 self.route(now, |it, pod| it.handle_read_answer(pod, from, id, *shown))
             }

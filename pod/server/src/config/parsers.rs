@@ -30,7 +30,7 @@ pub fn boolean(text: &str) -> Result<bool, &'static str> {
     text.parse().map_err(|_| "is not true or false")
 }
 
-pub fn cluster_id(text: &str) -> Result<ClusterId, &'static str> {
+pub(super) fn cluster_id(text: &str) -> Result<ClusterId, &'static str> {
     let id = u128::from_str_radix(text, 16).ok().filter(|_| text.len() == 32);
     id.map(ClusterId).ok_or("is not a cluster's id of 32 hexadecimal digits")
 }

@@ -94,7 +94,7 @@ fn what_is_wrong_is_told_with_its_line() {
     refused(
         "pod = 1\ncolour = 1\n",
         &expect![
-            "kassa.toml, line 2: `colour` is no key; the nearest is `office.customer_url`, and `kassa serve --print-config` shows all of them"
+            "kassa.toml, line 2: `colour` is no key; the nearest is `cluster.confirm`, and `kassa serve --print-config` shows all of them"
         ],
     );
     refused(
@@ -275,7 +275,7 @@ fn a_bad_flag_or_variable_names_itself() {
     expect![[r#"KASSA_STOCK_WRITE_QUORUM: `stock.write_quorum`: "most" is not a number, or "all""#]]
         .assert_eq(&error);
     let error = read(WHOLE, &[], &[("colour", "x")]).unwrap_err().to_string();
-    expect!["--set colour: `colour` is no key; the nearest is `office.customer_url`, and `kassa serve --print-config` shows all of them"]
+    expect!["--set colour: `colour` is no key; the nearest is `cluster.confirm`, and `kassa serve --print-config` shows all of them"]
         .assert_eq(&error);
 }
 

@@ -48,10 +48,10 @@ fn grown(zones: &[u8], seed: u64) -> World {
     world
 }
 
-/// Runs until no leader counts on the pods that have just died.
+/// Runs until the links to pods 1 and 2 are down. Before that, the plan may begin a move that needs those pods.
 fn notice_the_silence(world: &mut World) {
-    let noticed_us = world.now_us + 500_000;
-    world.comes_to(|world| world.now_us >= noticed_us);
+    let has_link = |status: &Status| status.peers.iter().any(|it| it.up && [1, 2].contains(&it.pod));
+    assert!(world.comes_to(|world| !world.statuses().iter().any(has_link)));
 }
 
 #[test]

@@ -18,6 +18,7 @@ pub mod volume;
 pub mod workspace;
 
 use kassa_contract::fail;
+use kassa_runtime::probation;
 use kassa_runtime::stores::NAMES;
 use kassa_storage::{COPY_PREFIX, durable, litter};
 use kassa_supervisor::files::BEING_WRITTEN;
@@ -37,8 +38,19 @@ pub const CONVERTED: &str = "converted";
 /// A restore or a recovery writes its records to disk once they take about this much memory.
 pub(crate) const MEMORY_BYTES: usize = 16 << 20;
 /// The files in a pod's directory, besides its stores.
-const FILES: [&str; 9] =
-    [IDENTITY, "identity.new", "refused", CONVERTED, "pid", "pid.new", "kassa.toml", "kassa.new", "log"];
+const FILES: [&str; 11] = [
+    IDENTITY,
+    "identity.new",
+    "refused",
+    probation::FILE,
+    probation::FILE_TEMPORARY,
+    CONVERTED,
+    "pid",
+    "pid.new",
+    "kassa.toml",
+    "kassa.new",
+    "log",
+];
 
 /// Returns `dir` if it is a pod's directory, or else the pod directories inside `dir`.
 ///

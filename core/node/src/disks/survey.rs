@@ -85,6 +85,10 @@ impl Survey {
         }
     }
 
+    pub const fn empty(&self) -> &BTreeSet<PodId> {
+        &self.empty
+    }
+
     pub const fn has_asked(id: CallId) -> bool {
         id.0 >= FIRST_ID
     }

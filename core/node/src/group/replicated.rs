@@ -19,8 +19,8 @@ pub struct MoveRules {
     pub leaving: Vec<PodId>,
     /// Whether the cluster's level has joint memberships.
     pub knows_joint: bool,
-    /// Whether any disk is being refilled.
-    pub is_refilling: bool,
+    /// The pods with empty disks that may be waiting for the end of another pod's refill.
+    pub next_to_refill: Vec<PodId>,
 }
 
 /// This pod's replica of a Paxos shard. The trait lets the pod treat stock, payment and the cluster group alike.
@@ -94,10 +94,10 @@ pub trait Replicated: Snapshots {
         let presence =
             |member| if is_lost(member) { Presence::Away } else { replica.presence(now, member.pod) };
         // A shard's size changes only in a refill. The cluster group's voters change all at once, unless a refill would then wait
-        // for a new voter that is away: that pod may be waiting for its own turn to be refilled.
-        let is_awaited = |member| !members.contains(member) && presence(member) == Presence::Away;
-        let may_resize =
-            self.shard() == Shard::CLUSTER && !(rules.is_refilling && wanted.iter().any(is_awaited));
+        // for a new voter that in turn waits for the refill.
+        let is_awaited =
+            |member: Member| !members.contains(member) && rules.next_to_refill.contains(&member.pod);
+        let may_resize = self.shard() == Shard::CLUSTER && !wanted.iter().any(is_awaited);
         let reconfiguration = Reconfiguration {
             wanted,
             leader: replica.member(),

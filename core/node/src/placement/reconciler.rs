@@ -91,7 +91,7 @@ impl Reconciler {
             pod.shards.submit_to_cluster(command);
         }
         pod.begin_missing(now);
-        pod.shards.change_members(now, pod.out);
+        pod.shards.change_members(now, pod.disks.survey().empty(), pod.out);
         self.hurries = pod.shards.plan().has_zones() && pod.shards.groups().any(Replicated::has_extra_member);
         self.report(now, pod);
         pod.shards.take_effects(pod.out);

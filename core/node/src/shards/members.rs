@@ -8,7 +8,7 @@ use crate::group::{Group, META, Meta, MoveRules, Replicated, Service};
 use crate::io::{RoundBuffer, Routes};
 use kassa_contract::level::Level;
 use kassa_protocols::breaks;
-use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::members::Members;
 use kassa_protocols::tables::State;
 use kassa_protocols::time::Time;
@@ -112,16 +112,18 @@ impl Shards {
         }
     }
 
-    /// In each shard that this pod leads, takes the next step towards the members that the plan wants.
-    pub fn change_members(&mut self, now: Time, out: &RoundBuffer) {
+    /// In each shard that this pod leads, takes the next step towards the members that the plan wants. The pods in `empty`
+    /// wait with an empty disk.
+    pub fn change_members(&mut self, now: Time, empty: &BTreeSet<PodId>, out: &RoundBuffer) {
         // From a join until the removal that follows, a shard has the most to lose from a failure. A leader cannot remove itself, so
         // it leaves the join to its successor.
         let has_zones = self.plan().has_zones() && !breaks::is("leaving-leader-adds");
         let may_add = |group: &dyn Replicated| !(has_zones && group.is_about_to_hand_over(now));
+        let is_refilling = self.cluster().disks.replaced().values().any(|disk| !disk.whole);
         let rules = MoveRules {
             leaving: self.plan().known().filter(|&pod| self.plan().cannot_wait(pod)).collect(),
             knows_joint: self.level() >= Level::JOINT_MOVES || breaks::is("joint-before-its-level"),
-            is_refilling: self.cluster().disks.replaced().values().any(|disk| !disk.whole),
+            next_to_refill: empty.iter().copied().filter(|_| is_refilling).collect(),
         };
         for group in self.groups_mut().filter(|group| group.shard().module != Module::Payment) {
             if let Some(next) = group.next_members(now, &rules, &|_| may_add(group)) {

@@ -2,7 +2,7 @@
 
 use crate::adapter::{Message, Outcome, Status};
 use crate::faults::{Fault, Kind};
-use crate::run::lead;
+use crate::run::{lead, until};
 use crate::scenario::{Commit, Replication, Scenario};
 use crate::setting::{cases, talks};
 use crate::steps::Steps;
@@ -100,6 +100,32 @@ fn a_refill_does_not_wait_for_a_new_vote() {
     world.scenario.zones[3] = Some(0);
     world.kill(3, false, 0);
     assert!(world.comes_to(|world| world.is_whole(2)), "pod 2 waits for pod 1");
+}
+
+/// Five voters are wanted, but pod 4 is down. Pod 3 must not get its vote alone, or two of four voters would be in one zone.
+#[test]
+fn a_refill_adds_no_fourth_voter_while_the_fifth_is_down() {
+    let grows = Fault { at_us: 1_000_000, for_us: 0, kind: Kind::Scale(5.into()) };
+    let scenario = in_zones(&[0, 1, 2, 0, 1], 3);
+    let mut world = World::with_faults(scenario, vec![grows], ChaCha8Rng::seed_from_u64(0), talks());
+    world.weather.settles_by(u64::MAX);
+    let wants_five = |world: &World| {
+        world
+            .pods
+            .iter()
+            .filter_map(|pod| pod.node())
+            .any(|it| it.shards().plan().cluster_voters().len() == 5)
+    };
+    until(&mut world, 5_000_000, wants_five).expect("nothing spins");
+    world.kill(4, true, 12_000_000);
+    world.destroy_disk(3, 0);
+    let has_four = |world: &World| {
+        let mut shards = world.statuses().into_iter().flat_map(|it| it.shards);
+        shards.any(|it| it.module == "cluster" && it.replicas.len() == 4)
+    };
+    assert!(!world.comes_to(has_four));
+    assert!(!world.pods[3].is_lost(), "the refill has begun");
+    lead(&mut world).unwrap();
 }
 
 /// Runs until the cluster group's leader, which must be one of `pods`, has no move left. `look` sees every round.

@@ -19,7 +19,9 @@ turn_around() { wanted=$((wanted == 3 ? most : 3)) && operate scale "$wanted" >/
 plan_has() { statuses 9 | jq -e "any(.plan | .left_to_move and .pods == $wanted and ($1))" >/dev/null; }
 has_settled() { plan_has ".left_to_move == 0 and all(.deciding[]; . < $wanted)"; }
 joint_shards() { statuses 9 | jq '[.[].shards[] | select(.joint) | [.module, .shard]] | unique | length'; }
-all_led() { statuses 9 | jq -e '[.[].shards[]] | group_by([.module, .shard]) | all(any(.leader))'; }
+all_led() { statuses 9 | jq -ce '[.[].shards[]] | group_by([.module, .shard]) | map(select(all(.leader == null))) | ., . == []'; }
+critical_zones() { statuses 9 | jq -c '[.[] | select(.plan.left_to_move) | .zones.critical[]] | unique'; }
+is_spread() { plan_has true && [ "$(critical_zones)" = '[]' ]; }
 have_caught_up() { statuses 9 | jq -e 'all(.not_ready == [] and all(.shards[]; .behind | not))'; }
 is_running() { grep -qE 'not wanted yet|"ready"' <<<"$(curl -s "http://127.0.0.1:$((port + $1))/readyz")"; }
 audit() { operate audit >"$work/said" 2>&1 || fail "$(cat "$work/said")"; }
@@ -73,6 +75,9 @@ kill_a_slow_zone() {
   for pod in "${lost[@]}"; do start_pod "$pod" "$zone"; done
   for pod in "${lost[@]}"; do patiently is_running "$pod"; done
   patiently have_caught_up
+  # Meanwhile a scale-down has moved the zone's replicas into the other zones, on which some shards now depend.
+  is_spread || echo "  sales depend on $(critical_zones) until more shards have moved"
+  patiently is_spread
   audit
 }
 

@@ -30,8 +30,8 @@ pub(super) fn in_zones(zones: &[u8], formed: usize) -> Scenario {
     }
 }
 
-/// A cluster under load that has grown from three pods, and has spread its shards over these zones.
-fn grown(zones: &[u8], seed: u64) -> World {
+/// A cluster under load that has just been told to grow from three pods to these zones.
+fn growing(zones: &[u8], seed: u64) -> World {
     let size = pod_id(zones.len()).0;
     let grows = Fault { at_us: 1_000_000, for_us: 0, kind: Kind::Scale(size.into()) };
     let mut world =
@@ -39,6 +39,12 @@ fn grown(zones: &[u8], seed: u64) -> World {
     world.weather.settles_by(u64::MAX);
     world.comes_to(|world| world.size.is_some());
     world.done(0, Op::Scale(size.into())).expect("the fault may have asked a pod that does not run");
+    world
+}
+
+/// A cluster under load that has grown from three pods, and has spread its shards over these zones.
+fn grown(zones: &[u8], seed: u64) -> World {
+    let mut world = growing(zones, seed);
     let has_grown = |world: &World| world.statuses().len() == zones.len() && world.moves().is_empty();
     assert!(
         world.comes_to(|world| has_grown(world) && world.unspread().is_empty()),
@@ -105,10 +111,7 @@ fn a_refill_does_not_wait_for_a_new_vote() {
 /// Five voters are wanted, but pod 4 is down. Pod 3 must not get its vote alone, or two of four voters would be in one zone.
 #[test]
 fn a_refill_adds_no_fourth_voter_while_the_fifth_is_down() {
-    let grows = Fault { at_us: 1_000_000, for_us: 0, kind: Kind::Scale(5.into()) };
-    let scenario = in_zones(&[0, 1, 2, 0, 1], 3);
-    let mut world = World::with_faults(scenario, vec![grows], ChaCha8Rng::seed_from_u64(0), talks());
-    world.weather.settles_by(u64::MAX);
+    let mut world = growing(&[0, 1, 2, 0, 1], 0);
     let wants_five = |world: &World| {
         world
             .pods

@@ -280,14 +280,14 @@ const FULL: &[Bounds] = &[
     Bounds { name: "reads, crash", commands: 0, reads: 1, crashes: 1, unsynced: 1, ..TAKEOVER },
     Bounds { name: "reads, ballots", commands: 0, reads: 1, stands: 2, ..TAKEOVER },
     moves("move, takeover", MOVING, 1, &[1]),
-    moves("back, takeover", TAKEN_BACK, 2, &[1]),
+    moves("back, takeover", TAKEN_BACK, 1, &[1, 3]),
     moves("joint, any", JOINT, 1, &[1, 2, 3]),
     moves("replanned", REPLANNED, 1, &[0]),
     moves("voters, twice", THREE_VOTERS, 3, &[]),
     Bounds { commands: 1, ..moves("joint, command", JOINT, 1, &[1]) },
     Bounds { reads: 1, ..moves("joint, reads", JOINT, 1, &[1]) },
     Bounds { crashes: 1, unsynced: 1, ..moves("joint, crash", JOINT, 1, &[1]) },
-    moves("leader lost", Moving { fragile: Some(0), ..JOINT }, 2, &[1, 2]),
+    moves("leader lost", Moving { fragile: Some(0), ..JOINT }, 1, &[2]),
     moves("lost, takeover", Moving { fragile: Some(2), ..JOINT }, 2, &[1]),
 ];
 

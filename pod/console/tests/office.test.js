@@ -409,6 +409,7 @@ test("right-to-left names keep their quantities, and their own digits", async ()
   await open("items/801");
   assert.deepEqual(await page.locator("h1 bdi").allTextContents(), [`${cup}\\u2069 300 ml`]);
   await prepare("Receive", null, "Receive");
+  await page.locator("dialog select").waitFor();
   assert.deepEqual(await page.locator("dialog option").allTextContents(), ["Main stock", "\u2068חיפה 2\u2069"]);
 });
 

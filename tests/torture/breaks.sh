@@ -3,7 +3,10 @@
 # unless `kassa torture` finds each within three minutes. Builds once; `breaks.sh NAME…` takes but those, with
 # faults and a seed of your own in FAULTS and SEED where you like.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+# Only this copy of the tree has all breaks. It has a target directory of its own.
+copy=$("$(dirname "$0")/../sim/breaks/make_copy.py")
+cd "$copy"
+export CARGO_TARGET_DIR=$copy/target
 readme=tests/torture/README.md
 minutes=3
 port=${KASSA_HTTP_PORT:-18600}
@@ -17,7 +20,7 @@ sed -n "s/$row/\1 \2 \3/p" "$readme" >"$logs/table"
 done
 
 cargo build
-kassa=${CARGO_TARGET_DIR:-target}/debug/kassa
+kassa=target/debug/kassa
 unfound=()
 while read -r name seed faults; do
   if [ $# -gt 0 ] && [[ " $* " != *" $name "* ]]; then continue; fi

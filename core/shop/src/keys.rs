@@ -103,9 +103,7 @@ pub fn remember_since(
     incarnation: Incarnation,
     answer: &Answer,
 ) {
-    if !breaks::is("key-not-stored") {
-        save(view, &record_key(bucket(time), op), &(incarnation, answer));
-    }
+    save(view, &record_key(bucket(time), op), &(incarnation, answer));
 }
 
 #[cfg(test)]

@@ -20,7 +20,6 @@ use super::machine::{decode, encode};
 use bytes::Bytes;
 use kassa_contract::request::{NotForgotten, NotScaled, Scale};
 use kassa_contract::status::{Move, PlanStatus};
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Member, Module, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
@@ -231,7 +230,7 @@ impl Plan {
     /// The pods that should vote in the cluster group.
     #[must_use]
     pub fn cluster_voters(&self) -> Vec<PodId> {
-        if self.has_zones() && !breaks::is("first-pods-vote") {
+        if self.has_zones() {
             return self.voters_by_zone();
         }
         self.wanted_pods().into_iter().take(CLUSTER_VOTERS_MAX).collect()

@@ -315,7 +315,7 @@ impl Stock {
         if let Some(reservation) = self.open.get(txn) {
             return Ok(self.grant(view, &reservation.lines, &[], purpose));
         }
-        if self.open.is_fenced(txn) && !breaks::is("reserve-below-watermark") {
+        if self.open.is_fenced(txn) {
             return Ok(Outcome::Fenced);
         }
         let mut items = SmallVec::<[(Item, Before); 2]>::new();
@@ -427,7 +427,7 @@ impl Stock {
 
     fn release(&mut self, view: &mut State, txn: TxnId) {
         let Some(reservation) = self.open.get(txn) else { return };
-        if reservation.sold && !breaks::is("cancel-gives-back") {
+        if reservation.sold {
             return;
         }
         let reservation = self.open.remove(txn).expect("just found");

@@ -2,7 +2,6 @@
 
 use super::problem::{Code, Problem};
 use kassa_contract::level::Level;
-use kassa_protocols::breaks;
 use kassa_runtime::Handle;
 use kassa_runtime::metrics::PodMetrics;
 use std::sync::Arc;
@@ -24,7 +23,7 @@ pub fn check_level(handle: &Handle, needed: Level) -> Result<Arc<PodMetrics>, Pr
 fn verdict(level: Level, mark: Level, needed: Level) -> Result<(), Problem> {
     if level >= needed {
         Ok(())
-    } else if mark >= needed && !breaks::is("marked-pod-refuses") {
+    } else if mark >= needed {
         let why = "the cluster level is being raised: try again soon, or repeat `kassa upgrade` if it was interrupted";
         Err(Problem::new(Code::Unavailable, why))
     } else {

@@ -395,9 +395,7 @@ impl Replica {
     ) {
         let Some(comparison) = self.comparison(from, round) else { return };
         if let Some(place) = &mut comparison.page {
-            if let Some((last, _)) = contents.last()
-                && !breaks::is("one-page-for-all")
-            {
+            if let Some((last, _)) = contents.last() {
                 *place = (bucket_of(last), last.clone());
             } else {
                 // The full transfer is complete, so no bucket remains to be compared.

@@ -2,7 +2,6 @@
 
 use super::types::Sets;
 use super::{Peer, Replica};
-use crate::breaks;
 use crate::collect::CollectTree;
 use crate::ids::{Member, PodId};
 use crate::members::Members;
@@ -82,9 +81,7 @@ impl Replica {
         if self.member_of(pod).disk < disk {
             self.config.disks.insert(pod, disk);
             let stranger = self.stranger(now, pod);
-            if !breaks::is("cursor-kept")
-                && let Some(peer) = self.peers.get_mut(&pod)
-            {
+            if let Some(peer) = self.peers.get_mut(&pod) {
                 *peer = Peer { up: peer.up, ..stranger };
                 self.collect_from(now, pod);
             }

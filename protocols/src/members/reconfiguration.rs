@@ -44,7 +44,7 @@ impl Reconfiguration<'_> {
     }
 
     pub(crate) fn step(&self, members: &Members) -> Option<Members> {
-        if self.wanted.plan < members.plan && !breaks::is("old-plan-counts") {
+        if self.wanted.plan < members.plan {
             return None;
         }
         let next = if members.is_joint() {

@@ -48,9 +48,7 @@ impl Replica {
         if ballot > self.promised {
             self.promised = ballot;
             self.arriving = None;
-            if !breaks::is("promise-forgotten") {
-                self.out.persist.push(Record::Promised(ballot));
-            }
+            self.out.persist.push(Record::Promised(ballot));
         }
     }
 
@@ -174,7 +172,7 @@ impl Replica {
             arriving.entries.push(entry);
         }
         let is_incomplete = arriving.next() <= lead;
-        if is_incomplete && !breaks::is("log-adopted-in-parts") {
+        if is_incomplete {
             self.arriving = Some(arriving);
             return true;
         }

@@ -304,10 +304,8 @@ impl Replica {
         };
         let newest = promised().filter(wins).max_by_key(|part| part.newest());
         let members = match newest {
-            Some(part) if !breaks::is("own-members-elect") => {
-                part.members(applied).unwrap_or(*self.log.settled_members())
-            }
-            Some(_) | None => *self.log.members(),
+            Some(part) => part.members(applied).unwrap_or(*self.log.settled_members()),
+            None => *self.log.members(),
         };
         let has_promised = |member| promised().any(|part| self.member_of(part.voter) == member);
         let is_elected = members.is_quorum(has_promised) || breaks::is("lead-before-promises");

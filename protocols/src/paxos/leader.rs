@@ -116,7 +116,7 @@ impl Replica {
     /// If `members` excludes this replica, or has a quorum that misses a quorum of the current members.
     pub fn change(&mut self, now: Time, members: Members) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        let changing = self.log.change_at().is_some() && !breaks::is("changes-overlap");
+        let changing = self.log.change_at().is_some();
         if changing || !leader.serving || leader.handover.is_under_way() {
             return false;
         }
@@ -375,7 +375,7 @@ impl Replica {
     /// suppress the next one.
     fn heartbeat_schedule(&self, now: Time) -> (Time, Span) {
         let interval = self.config.timing.heartbeat;
-        if self.quiet.is_allowed && !breaks::is("beats-not-shared") {
+        if self.quiet.is_allowed {
             (now.next_beat(interval), Span(interval.0 / 2))
         } else {
             (now + interval, interval)

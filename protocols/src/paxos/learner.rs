@@ -87,7 +87,7 @@ impl Replica {
         let peers = self.peers.iter().filter(|peer| peer.up).map(|peer| peer.id);
         let peers: Vec<PodId> = peers.collect();
         let turn = usize::try_from(self.polls).unwrap_or_default().checked_rem(peers.len());
-        if let Some(turn) = turn.filter(|_| !breaks::is("learner-waits")) {
+        if let Some(turn) = turn {
             self.ask(now, peers[turn]);
         }
     }
@@ -106,8 +106,7 @@ impl Replica {
                 self.out.send_early.push((from, Message::Chosen { ballot, from: index, entries, applied }));
             }
             None => {
-                let is_compacted = index <= self.compacted.applied;
-                if is_compacted && !breaks::is("compacted-not-told") {
+                if index <= self.compacted.applied {
                     self.out.send_early.push((from, Message::Compacted(self.compacted)));
                 }
                 let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == from) else { return };

@@ -60,7 +60,6 @@ mod quiet;
 mod quorum_reads;
 mod reads;
 
-use crate::breaks;
 pub use log::HISTORY_BYTES_MAX;
 pub use message::{Body, Durable, Effects, Entry, Event, Message, PreVoted, Prefix, Record};
 pub use quorum_reads::{ReadState, Verdict, judge, judge_among};
@@ -382,9 +381,7 @@ impl Replica {
         }
         self.preferred = pods;
         self.urgent = urgent;
-        if !breaks::is("handover-unended") {
-            self.keep_leadership_from_others();
-        }
+        self.keep_leadership_from_others();
     }
 
     /// The leader as far as this replica knows, to send requests to.

@@ -79,9 +79,7 @@ impl Replica {
     /// Updates the peer list from the members and learners. Call this whenever either may have changed.
     pub(super) fn follow_members(&mut self, now: Time) {
         let members = *self.log.members();
-        if !breaks::is("plan-names-disks") {
-            members.iter().for_each(|member| _ = self.hears_of(member.pod, member.disk));
-        }
+        members.iter().for_each(|member| _ = self.hears_of(member.pod, member.disk));
         let others = members.iter().map(|member| member.pod).chain(self.learners.iter().copied());
         let others: Vec<PodId> = others.filter(|pod| *pod != self.config.me.pod).collect();
         self.peers.retain(|peer| others.contains(&peer.id));

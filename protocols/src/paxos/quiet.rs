@@ -14,7 +14,6 @@
 use super::handover::Handover;
 use super::message::Message;
 use super::{Peer, Replica, Role};
-use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::time::{Span, Time};
 
@@ -76,7 +75,7 @@ impl Replica {
         }
         let timing = self.config.timing;
         self.heard(now - Span((BEATS_TO_SUSPECT * timing.heartbeat.0).min(timing.election_timeout.0 / 2)));
-        if let Some(leader) = self.leader.filter(|_| !breaks::is("follower-wakes-alone")) {
+        if let Some(leader) = self.leader {
             self.acknowledge(leader, self.promised);
         }
     }

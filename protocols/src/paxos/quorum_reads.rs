@@ -58,7 +58,7 @@ impl Replica {
     #[must_use]
     pub fn read_state(&self, last_change: Option<u64>) -> ReadState {
         let applied = self.log.applied();
-        let needs = last_change.filter(|_| !breaks::is("read-ignores-tail")).unwrap_or(applied);
+        let needs = last_change.unwrap_or(applied);
         ReadState { members: *self.log.members(), log: self.newest(), applied, needs }
     }
 

@@ -1,7 +1,6 @@
 //! The active Bloom filter, and its replacement while that is being built. This module uses no threads or files, so the
 //! simulator can run it.
 
-use crate::breaks;
 use fastbloom::AtomicBloomFilter;
 use std::sync::Arc;
 
@@ -27,8 +26,7 @@ impl Filters {
 
     /// Adds a written key to both filters. Returns whether the newest filter did not contain it yet.
     pub fn insert(&self, hash: u64) -> bool {
-        let next = self.next.iter().filter(|_| !breaks::is("filter-forgets"));
-        self.ready.iter().chain(next).fold(false, |_, filter| !filter.insert_hash(hash))
+        self.ready.iter().chain(&self.next).fold(false, |_, filter| !filter.insert_hash(hash))
     }
 
     /// Starts a replacement filter with a capacity of `keys`. The caller must pass each existing key to

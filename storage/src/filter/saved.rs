@@ -5,7 +5,6 @@
 //! rebuilt.
 
 use super::key_hash;
-use crate::breaks;
 use fastbloom::{AtomicBloomFilter, BloomFilter};
 use std::fs::{self, File};
 use std::io::{self, Seek, Write};
@@ -61,9 +60,7 @@ impl Saved {
 
     /// Returns the saved filter with the journals' keys added, and how many more keys the filter can hold.
     pub(super) fn finish(mut self) -> (AtomicBloomFilter, usize) {
-        if !breaks::is("saved-filter-forgets") {
-            self.insert_queued();
-        }
+        self.insert_queued();
         let shared = AtomicBloomFilter::from_vec(self.filter.iter().collect());
         (shared.hashes(self.filter.num_hashes()), self.room)
     }

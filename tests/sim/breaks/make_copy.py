@@ -14,12 +14,12 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 COPY = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "breaks"
-IMPORT = "\nuse kassa_protocols::breaks;"
 
 
 def with_breaks(name: str, code: str, replacements: list[dict[str, str]]) -> str:
     if "breaks::is(" not in code:
-        code = code.replace("\nuse ", IMPORT + "\nuse ", 1)
+        crate = "crate" if name.startswith(("protocols/", "storage/")) else "kassa_protocols"
+        code = code.replace("\nuse ", f"\nuse {crate}::breaks;\nuse ", 1)
     for replacement in replacements:
         plain = replacement["plain"]
         if code.count(plain) != 1:

@@ -54,22 +54,10 @@ impl Target {
         kassa_client::Target::parse(url).map(Self)
     }
 
-    #[doc(hidden)]
-    #[must_use]
-    pub fn into_pods(self) -> Vec<Self> {
-        self.0.into_pods().into_iter().map(Self).collect()
-    }
-
     /// A port of this machine.
     #[must_use]
     pub fn local(port: u16) -> Self {
         Self(kassa_client::Target::local(port))
-    }
-
-    #[doc(hidden)]
-    #[must_use]
-    pub fn shares_address(&self, other: &Self) -> bool {
-        self.0.shares_address(&other.0)
     }
 
     #[must_use]

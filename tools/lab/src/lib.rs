@@ -15,6 +15,7 @@
 
 pub mod bench;
 pub mod compare;
+mod compat;
 pub mod crowd;
 pub mod http;
 pub mod machine;
@@ -25,10 +26,5 @@ pub mod torture;
 pub mod verify;
 pub mod wire;
 
-// The paths of release 0.2.0.
 #[doc(hidden)]
-pub use {
-    kassa_client::trial,
-    kassa_histories as histories,
-    kassa_supervisor::{children, fault, prepared},
-};
+pub use compat::{children, fault, histories, prepared, trial};

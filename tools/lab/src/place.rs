@@ -4,13 +4,9 @@ use crate::http::Target;
 use kassa_client::place;
 use std::path::Path;
 
-pub use place::DATA_DEFAULT;
-// The paths of release 0.2.0.
 #[doc(hidden)]
-pub use {
-    kassa_supervisor::files::{BEING_WRITTEN, write_whole},
-    place::{remove, write},
-};
+pub use crate::compat::{BEING_WRITTEN, remove, write, write_whole};
+pub use place::DATA_DEFAULT;
 
 /// See [`place::shop`].
 pub fn shop(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>> {

@@ -20,7 +20,6 @@ use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_contract::request::NotReplaced;
 use kassa_contract::status::WaitingStatus;
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::{Span, Time};
@@ -153,11 +152,8 @@ fn held_up(pod: PodId, facts: &Facts<'_>) -> Option<String> {
     }
     let is_refilled =
         |other| other != pod && facts.disks.replaced().get(&other).is_some_and(|disk| !disk.whole);
-    let may_overlap = |other| {
-        facts.plan.share_zone(pod, other)
-            && facts.plan.lacks(pod, |it| !is_refilled(it)).is_none()
-            && !breaks::is("zone-refilled-in-turn")
-    };
+    let may_overlap =
+        |other| facts.plan.share_zone(pod, other) && facts.plan.lacks(pod, |it| !is_refilled(it)).is_none();
     if let Some(other) =
         facts.disks.replaced().keys().find(|&&other| is_refilled(other) && !may_overlap(other))
     {

@@ -8,7 +8,6 @@ use crate::io::{RoundBuffer, Routes};
 use crate::shards::Shards;
 use bytes::Bytes;
 use kassa_contract::status::{DiskStatus, Refill};
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
@@ -56,8 +55,7 @@ impl Refills {
                 // is lost too.
                 let members = replica.durable().members;
                 let has_others = !members.has_pod(self.me) && members.len() >= group.holding().wanted.len();
-                let can_join_later =
-                    *shard == Shard::CLUSTER && has_others && !breaks::is("refill-awaits-vote");
+                let can_join_later = *shard == Shard::CLUSTER && has_others;
                 is_certain && (!group.is_learning() || can_join_later) && replica.lacks().is_some()
             })
         };

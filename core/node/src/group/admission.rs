@@ -14,7 +14,6 @@
 
 use crate::io::message::{CallId, Stamp};
 use kassa_contract::request::{Refusal, Request, RequestId};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, OpId, PodId};
 use kassa_protocols::time::{ShardTime, Span};
 use kassa_shop::keys;
@@ -93,14 +92,12 @@ impl Admission {
         let refused = self.refused.get(&key);
         if let Some(refused) = refused.filter(|refused| refused.requests.contains(&request.id))
             && !request.op.is_edit()
-            && !breaks::is("refusal-of-one-attempt")
         {
             return Verdict::Refused(refused.refusal.clone());
         }
         let unknown = stamp.ballot != self.ballot || stamp.refusals < self.forgotten;
         let refused = refused.is_some_and(|refused| stamp.refusals < refused.count);
-        let is_stale = unknown || refused;
-        if is_stale && !breaks::is("stale-admitted") {
+        if unknown || refused {
             return Verdict::Stale;
         }
         if stamp.time < keys::kept_since(ShardTime(now.0.saturating_add(APPLIED_WITHIN.0))) {

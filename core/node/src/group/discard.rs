@@ -77,7 +77,7 @@ impl<M: Machine, T> Group<M, T> {
         let (Message::Accept { index, .. } | Message::Chosen { from: index, .. }) = message else {
             return false;
         };
-        if *index == 1 && self.takes_chunks() && !breaks::is("log-upon-parts") {
+        if *index == 1 && self.takes_chunks() {
             self.discard_chunks();
         }
         self.is_discarding()

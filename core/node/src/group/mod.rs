@@ -250,7 +250,7 @@ impl<M: Machine, T> Group<M, T> {
     }
 
     fn apply(&mut self, index: u64, entry: &paxos::Entry) {
-        if index == 1 && !breaks::is("log-upon-parts") {
+        if index == 1 {
             // The replica catches up from the start of the log, so a partial snapshot is not needed.
             while !self.discard_chunks() {}
         }
@@ -267,6 +267,7 @@ impl<M: Machine, T> Group<M, T> {
             }
         };
         // A leader still has the commands of its own entries, and need not decode them. A deposed leader has none left.
+        debug_assert!(self.proposed.front().is_none_or(|(at, ..)| *at >= index), "no waiter is passed over");
         let own = self.proposed.iter().take_while(|(at, ..)| *at == index).count();
         if own == 0 {
             decode_each(commands).for_each(|command| execute(&command, None));
@@ -400,9 +401,7 @@ impl<M: Machine, T> Replicated for Group<M, T> {
         }
         if self.queued.is_empty() {
             self.blocked_since = None;
-        } else if now.since(*self.blocked_since.get_or_insert(now)) >= STALLED_AFTER
-            && !breaks::is("stalled-queue-kept")
-        {
+        } else if now.since(*self.blocked_since.get_or_insert(now)) >= STALLED_AFTER {
             self.blocked_since = Some(now);
             self.outputs.push_back(Output::Stalled);
         }

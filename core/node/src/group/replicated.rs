@@ -70,7 +70,7 @@ pub trait Replicated: Snapshots {
     /// this pod leads with a lower ballot, it must be elected again with a higher one, or the peer would ignore it for ever.
     fn handle_promise(&mut self, now: Time, from: PodId, promised: Ballot) {
         let ballot = self.replica().ballot();
-        if promised > ballot && self.is_leading() && !breaks::is("promise-unheeded") {
+        if promised > ballot && self.is_leading() {
             self.step(&|replica| replica.handle(now, from, paxos::Message::Reject { ballot, promised }));
         }
     }

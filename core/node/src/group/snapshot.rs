@@ -57,9 +57,7 @@ impl<M: Machine, T> Snapshots for Group<M, T> {
     }
 
     fn checkpoint(&mut self, position: u64) -> Vec<Change> {
-        if !breaks::is("deferred-not-checkpointed") {
-            self.save_deferred();
-        }
+        self.save_deferred();
         for record in self.replica.retained_log() {
             self.out.retain(self.shard, Record::Paxos(record));
         }

@@ -13,7 +13,6 @@
 
 use crate::group::Lag;
 use crate::shards::Shards;
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::Shard;
 use kassa_protocols::time::{Span, Time};
@@ -40,7 +39,7 @@ impl Readiness {
 
     /// Marks all shards as behind, until each has caught up. Called when the pod starts, and when it receives a snapshot.
     pub fn fall_behind(&mut self, shards: &Shards) {
-        if self.behind.is_empty() && !breaks::is("ready-while-behind") {
+        if self.behind.is_empty() {
             self.behind = shards.list().into_iter().collect_tree();
         }
     }

@@ -47,10 +47,9 @@ impl Rest {
     /// A pod with waiting clients pings most often, since a client may be waiting for a leader that hangs. The other pods would
     /// notice that late: an idle shard has no heartbeats, and an idle pod pings rarely.
     pub fn watch(&self, has_clients: bool) -> Watch {
-        let is_awaited = has_clients && !breaks::is("waiting-client-ignored");
         if self.is_resting {
             Watch::Resting
-        } else if self.is_calm && !is_awaited && !breaks::is("beats-not-shared") {
+        } else if self.is_calm && !has_clients {
             Watch::Routine
         } else {
             Watch::Close
@@ -113,7 +112,7 @@ impl Rest {
         out: &mut RoundBuffer,
         peers: impl FnOnce(&Shards, &RoundBuffer) -> Vec<PodId>,
     ) {
-        if shards.level() < Level::QUIET && !breaks::is("quiet-at-first-level") {
+        if shards.level() < Level::QUIET {
             return;
         }
         let silent = pace.find_silent(now);
@@ -121,7 +120,7 @@ impl Rest {
             return;
         }
         let peers = peers(shards, out);
-        for silent in silent.into_iter().filter(|_| !breaks::is("silence-not-told")) {
+        for silent in silent {
             for &peer in peers.iter().filter(|peer| **peer != silent) {
                 out.send_before_sync(peer, Message::Silent(silent));
             }

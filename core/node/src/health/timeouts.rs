@@ -60,8 +60,7 @@ impl Timeouts {
             return;
         }
         for replica in shards.groups_mut().map(|group| group.replica_mut()) {
-            let delay = majority_delay(replica, pace).filter(|_| !breaks::is("slow-majority-ignored"));
-            let delay = delay.unwrap_or_default().max(own);
+            let delay = majority_delay(replica, pace).unwrap_or_default().max(own);
             replica.set_election_timeout_min(now, timeout_for(delay));
             self.are_elections_slow |= delay >= ELECTIONS_SLOW_FROM;
         }

@@ -193,9 +193,7 @@ impl Replicas<'_> {
                 continue;
             }
             // Checkpoint the plan now: after a restart, the pod must know which shards it holds before it replays its log.
-            if !breaks::is("plan-not-written") {
-                self.wal.checkpoint_now(Shard::CLUSTER);
-            }
+            self.wal.checkpoint_now(Shard::CLUSTER);
             if here.is_some() {
                 self.shards.remove(shard);
                 self.routes.leave(now, shard);

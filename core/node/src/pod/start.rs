@@ -7,7 +7,6 @@ use super::{
 use crate::config::{Config, Setup};
 use crate::wal::log::LogError;
 use kassa_contract::zone::Zone;
-use kassa_protocols::breaks;
 use kassa_protocols::paxos::Replica;
 use kassa_protocols::tables::Disk;
 use kassa_protocols::time::Time;
@@ -76,9 +75,7 @@ impl Node {
     /// after the peers have accepted this disk and before the first round.
     pub fn take_part(&mut self, now: Time, heard: &Timelines) {
         // Start watching for pauses of the process now, since one may come even before the first round.
-        if !breaks::is("standstill-before-first-round") {
-            self.router.runs(now);
-        }
+        self.router.runs(now);
         self.readiness.start(now);
         self.rollback.learn(heard, |pod| self.disks.of(pod));
         self.rollback.begin_run(self.config.seed);

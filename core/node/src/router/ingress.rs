@@ -483,7 +483,7 @@ impl Ingress {
             }
             (Phase::Spread { batch, left }, Response::Done) => {
                 *left -= 1;
-                if *left > 0 && !breaks::is("batch-answered-early") {
+                if *left > 0 {
                     return;
                 }
                 let (n, incarnation) = (batch.load.n(), batch.incarnation);

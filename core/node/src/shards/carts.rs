@@ -19,7 +19,6 @@ use crate::io::message::{Message, Operation, Record};
 use crate::io::{Effects, RoundBuffer};
 use bytes::Bytes;
 use kassa_contract::request::{Answer, OrderId, OrderView, Outcome, Refusal, UserId};
-use kassa_protocols::breaks;
 use kassa_protocols::eventual;
 use kassa_protocols::ids::{Ballot, Incarnation, Member, Module, OpId, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
@@ -381,10 +380,9 @@ impl CartShard {
         if !self.has_unlogged {
             return;
         }
-        let ends = fx.events.contains(&eventual::Event::Compared) && !breaks::is("compared-before-disk");
-        let answers = fx.send.iter().any(|(_, message)| matches!(message, eventual::Message::Stored { .. }));
-        let shows = answers && !breaks::is("fetched-shown-before-disk");
-        let sells = self.replica.owning().is_some() && !breaks::is("fetched-sold-before-disk");
+        let ends = fx.events.contains(&eventual::Event::Compared);
+        let shows = fx.send.iter().any(|(_, message)| matches!(message, eventual::Message::Stored { .. }));
+        let sells = self.replica.owning().is_some();
         if ends || sells || shows {
             (self.has_unlogged, self.is_due) = (false, true);
         }

@@ -4,7 +4,6 @@
 use crate::group::{Output, Replicated, Requester, Service, Waiter};
 use crate::io::message::{Call, CallKind, Operation, Response};
 use kassa_contract::request::{NotForgotten, NotReplaced, Outcome, Refusal};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
 use kassa_shop::cluster::{Cluster, Command};
 use kassa_shop::operations::Typed;
@@ -67,7 +66,7 @@ impl ClusterShard {
     /// With zones, a leaving pod may be one of only three voters. The cluster group then counts as a shard that has yet to move.
     fn needs_vote(&self, pod: PodId) -> Option<NotForgotten> {
         let plan = &self.service.machine().plan;
-        let votes = self.service.group().replica().members().has_pod(pod) && !breaks::is("voter-forgotten");
+        let votes = self.service.group().replica().members().has_pod(pod);
         let shards = 1 + plan.shards().values().filter(|holding| holding.wanted.contains(&pod)).count();
         (votes && plan.has_zones()).then_some(NotForgotten::IsNeeded { pod, shards })
     }

@@ -117,7 +117,7 @@ impl Shards {
     pub fn change_members(&mut self, now: Time, empty: &BTreeSet<PodId>, out: &RoundBuffer) {
         // From a join until the removal that follows, a shard has the most to lose from a failure. A leader cannot remove itself, so
         // it leaves the join to its successor.
-        let has_zones = self.plan().has_zones() && !breaks::is("leaving-leader-adds");
+        let has_zones = self.plan().has_zones();
         let may_add = |group: &dyn Replicated| !(has_zones && group.is_about_to_hand_over(now));
         let is_refilling = self.cluster().disks.replaced().values().any(|disk| !disk.whole);
         let rules = MoveRules {

@@ -48,9 +48,7 @@ impl Wal {
         // deleted. So the cart shard must be checkpointed too.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
         let carts: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
-        if !breaks::is("table-ahead-of-orders") {
-            due.extend(carts);
-        }
+        due.extend(carts);
         due.sort_unstable();
         due.dedup();
         if !in_background || breaks::is("background-not-logged") {
@@ -69,9 +67,7 @@ impl Wal {
         // records from memory: the tables get them only after the sync, so an earlier read would find old values. `may_overlap`
         // has the other cases.
         let has_checkpoint = !tables.is_empty();
-        if has_checkpoint && !breaks::is("checkpoint-overlaps")
-            || !records.iter().all(|(shard, record)| may_overlap(*shard, record, shards))
-        {
+        if has_checkpoint || !records.iter().all(|(shard, record)| may_overlap(*shard, record, shards)) {
             self.gate.wait_for(position);
         }
         if !tables.is_empty() {
@@ -122,7 +118,7 @@ impl Wal {
         });
         let mut due = worth_a_checkpoint(&limits, is_log_long, sizes);
         // The pod stands still while a checkpoint's log record is synced. On a slow disk, all shards share one such wait.
-        if is_log_long && self.gate.delays().is_disk_slow() && !breaks::is("slow-checkpoints-apart") {
+        if is_log_long && self.gate.delays().is_disk_slow() {
             let in_log = shards.coverage().filter(|(_, coverage, _)| coverage.oldest_needed.is_some());
             due.extend(in_log.map(|(shard, ..)| shard));
         }
@@ -137,7 +133,7 @@ impl Wal {
     /// The deletion also waits until the plan that takes the shard from this pod is on the disk. Otherwise the pod could delete a
     /// shard's carts and crash. It would restart with the old plan, and mistake the remaining payments for a complete replica.
     fn shards_to_clear(&mut self, due: &[Shard]) -> Vec<Shard> {
-        let writes_plan = due.contains(&Shard::CLUSTER) && !breaks::is("cleared-before-plan");
+        let writes_plan = due.contains(&Shard::CLUSTER);
         if writes_plan || due.is_empty() && self.log.writing.is_some() {
             return Vec::new();
         }

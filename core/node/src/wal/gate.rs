@@ -55,6 +55,7 @@ impl SyncGate {
         if commit.is_none() && frames.is_empty() {
             return;
         }
+        debug_assert!(commit.is_none_or(|it| it.position >= self.needed), "commits come in the log's order");
         self.needed = commit.map_or(self.needed, |commit| commit.position);
         let record_bytes = commit.map_or(0, |commit| commit.record.len());
         let round = HeldRound { position: self.needed, since: now, record_bytes, frames };
@@ -77,7 +78,7 @@ impl SyncGate {
         let is_far_ahead = self.held.front().is_some_and(|oldest| now.since(oldest.since) >= held_for_max)
             || self.held.len() as u64 >= HELD_ROUNDS_MAX * held_for_max.0 / HELD_FOR_MAX.0
             || self.held_bytes >= HELD_BYTES_MAX;
-        self.awaited > self.synced || is_far_ahead && !breaks::is("overlap-unbounded")
+        self.awaited > self.synced || is_far_ahead
     }
 
     /// Returns the messages that may leave now that all commits up to `written` are written. Each pod gets one frame, which has

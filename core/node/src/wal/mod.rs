@@ -16,7 +16,6 @@ use crate::group::Coverage;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use gate::SyncGate;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables::Disk;
 use log::{Log, LogError, Logged};
@@ -116,7 +115,7 @@ impl Wal {
         // Checkpoint each new replica that has no checkpoint yet, before it answers peers. Otherwise the next start would skip
         // its log records, and the replica would forget its promises.
         let uncovered = shards.coverage().filter(|(_, coverage, _)| coverage.covered == Coverage::NONE);
-        for (shard, ..) in uncovered.filter(|_| !breaks::is("speaks-before-checkpoint")) {
+        for (shard, ..) in uncovered {
             let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
             self.due.push(Shard { module, ..shard });
         }

@@ -119,9 +119,7 @@ impl<R> Coordinator<R> {
     /// Until [`Self::charged`] or [`Self::release`] is called, the watermarks sent to `shards` do not pass the
     /// transaction, so that stock keeps its units reserved.
     pub fn inherit(&mut self, txn: TxnId, shards: &[ShardNo]) {
-        if !breaks::is("watermark-passes-doubt") {
-            self.adopt(txn, shards, Phase::Charging, None);
-        }
+        self.adopt(txn, shards, Phase::Charging, None);
     }
 
     fn adopt(&mut self, txn: TxnId, shards: &[ShardNo], phase: Phase, sent: Option<Time>) {
@@ -176,8 +174,7 @@ impl<R> Coordinator<R> {
     #[must_use]
     pub fn in_flight(&self, txn: TxnId) -> bool {
         self.txns.get(&txn).is_some_and(|txn| match txn.phase {
-            Phase::Reserving { .. } => true,
-            Phase::Charging => !breaks::is("doubt-aborts-charge"),
+            Phase::Reserving { .. } | Phase::Charging => true,
             Phase::Releasing(_) | Phase::Confirming => false,
         })
     }
@@ -333,7 +330,7 @@ impl<R> Coordinator<R> {
         // If the `Reserve` was sent only once and turned down, the shard has reserved nothing and needs no release:
         // links never duplicate a message. If the `Reserve` was resent, the shard may grant the other copy.
         if matches!(vote, Vote::Busy | Vote::Refused(_)) {
-            leg.touched = leg.is_resent && !breaks::is("resent-reserve-not-released");
+            leg.touched = leg.is_resent;
         }
         let (granted, prices) = match vote {
             Vote::Granted(granted) => (granted, Quotes::new()),
@@ -459,7 +456,7 @@ impl<R> Coordinator<R> {
                 txn.legs.at(shard)?.sent.take()?;
                 if breaks::is("watermark-passes-unconfirmed") {
                     txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
-                } else if !breaks::is("watermark-awaits-all") {
+                } else {
                     self.open.remove(shard, id);
                 }
                 let all = txn.legs.iter().all(|leg| leg.sent.is_none());
@@ -567,8 +564,8 @@ impl<R> Coordinator<R> {
             match txn.phase {
                 Phase::Reserving { .. } => expired.push(id),
                 Phase::Charging if withdraw(id) || early => expired.push(id),
-                Phase::Releasing(_) if !breaks::is("release-awaited-for-ever") => abandoned.push(id),
-                Phase::Charging | Phase::Releasing(_) | Phase::Confirming => {}
+                Phase::Releasing(_) => abandoned.push(id),
+                Phase::Charging | Phase::Confirming => {}
             }
         }
         let mut steps: Vec<_> = abandoned.into_iter().flat_map(|id| self.abandon(id)).collect();

@@ -9,7 +9,6 @@ use crate::ledger::{Before, CartEvent};
 use crate::receipt::{CartPayment, Receipt};
 use kassa_contract::money::Money;
 use kassa_contract::request::Refusal;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
@@ -63,8 +62,7 @@ impl Payments {
         if payments.closed {
             return Err(Refusal::OrderNotFound(order.order.clone()).into());
         }
-        let is_stale = receipt.generation != payments.generation();
-        if is_stale && !breaks::is("generation-ignored") {
+        if receipt.generation != payments.generation() {
             return Err(Outcome::Aborted);
         }
         let (user, before) = self.read_existing(view, &order.user)?;

@@ -5,7 +5,6 @@ use crate::delivery::Delivery;
 use crate::ledger::{Accounts, Change, Move};
 use kassa_contract::items::StockAccount;
 use kassa_contract::ledger::DeliveryNo;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::tables::State;
 
@@ -26,14 +25,11 @@ impl Stock {
         let applied = self.mark(payment);
         let mut mark = applied;
         for Delivery { number, confirm, cause, lines } in deliveries {
-            let is_repeat = *number <= applied;
-            if is_repeat && !breaks::is("delivery-repeated") {
+            if *number <= applied {
                 continue;
             }
             mark = mark.max(*number);
-            if !breaks::is("delivery-overtakes-confirm") {
-                self.confirm(view, confirm.as_slice());
-            }
+            self.confirm(view, confirm.as_slice());
             lines.iter().for_each(|(item, units)| self.move_units(view, item, *units, cause));
         }
         self.marks.insert(payment, mark);

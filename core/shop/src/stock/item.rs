@@ -5,7 +5,6 @@ use kassa_contract::currency::Currency;
 use kassa_contract::items::Listing;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Refusal, UNITS_MAX};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::Incarnation;
 use serde::{Deserialize, Serialize};
 
@@ -91,7 +90,7 @@ impl Item {
     /// requires that no other checkout has reserved units of the item.
     #[must_use]
     pub fn covers(&self, units: u64, exclusive: bool) -> bool {
-        let locked = exclusive && self.reserved > 0 && !breaks::is("item-not-locked");
+        let locked = exclusive && self.reserved > 0;
         self.available >= units && !locked
     }
 

@@ -3,7 +3,6 @@
 
 use super::{Purpose, Reserved};
 use crate::machine::{Records, from_pages, to_pages};
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
@@ -79,10 +78,9 @@ impl Reservations {
     /// Encodes the reservations and the watermarks as records for a checkpoint. [`Self::read`] loads them again.
     pub fn records(&self) -> Records {
         debug_assert_eq!(self.len, self.iter().count(), "`len` counts the reservations of all queues");
-        let watermarks = self.watermarks().filter(|_| !breaks::is("watermark-volatile"));
         let purposes =
             to_pages(PURPOSES, self.iter().filter_map(|(txn, it)| Some((txn, it.purpose.as_ref()?))));
-        [to_pages(RESERVATIONS, self.iter()), to_pages(WATERMARKS, watermarks), purposes]
+        [to_pages(RESERVATIONS, self.iter()), to_pages(WATERMARKS, self.watermarks()), purposes]
             .into_iter()
             .flatten()
             .collect_tree()

@@ -12,7 +12,6 @@ use crate::batch::{Import, Outcome};
 use crate::client::{Account, Client};
 use crate::fault::{Fault, quote};
 use crate::row::Row;
-use kassa_protocols::breaks;
 use serde_json::{Value, json};
 
 /// The most attempts at an item's first write. An attempt fails if the item's version has changed since it was read. That is
@@ -152,8 +151,7 @@ impl<'r> Listing<'r> {
     /// Builds the item's first write, with its prices, its locations and one stock count. `item` is the item as the cluster has
     /// it.
     fn first_body(&self, import: &Import, item: Option<&Account>) -> Value {
-        let known = item.filter(|_| !breaks::is("import-replaces-prices"));
-        let before = known.map(|item| item.amounts.clone()).unwrap_or_default();
+        let before = item.map(|item| item.amounts.clone()).unwrap_or_default();
         let (mut body, mut prices) = (json!({"sku": self.sku()}), before.clone());
         for row in self.rows {
             match (row.amount, row.currency) {

@@ -1,9 +1,9 @@
 //! What a run says in the end, for people and for programs.
 
 use super::schedule::Fault;
-use crate::histories;
 use crate::page::number::grouped;
 use anyhow::Context;
+use kassa_histories as histories;
 use kassa_histories::findings::{Book, by_book};
 use serde::Serialize;
 use std::collections::BTreeMap;

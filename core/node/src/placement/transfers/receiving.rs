@@ -87,9 +87,7 @@ impl Receiving {
         if no == 0 {
             // The module keeps some state only in memory, such as open transactions. Write it to the records now. Otherwise a
             // checkpoint would do so later, and change the local records while the snapshot is being compared with them.
-            if !breaks::is("deferred-not-compared") {
-                group.save_deferred();
-            }
+            group.save_deferred();
             let difference = (!group.takes_chunks()).then(Difference::default);
             self.arriving.insert(shard, Arriving { from, number, next: 0, applied, difference });
         }

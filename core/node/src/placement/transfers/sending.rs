@@ -156,9 +156,7 @@ impl Snapshot {
                 let records = records.filter(is_copied).collect();
                 return Some(Part { shard, copy, no, records, position: None });
             }
-            if !breaks::is("deferred-not-copied") {
-                group.save_deferred();
-            }
+            group.save_deferred();
             let changed = group.state_mut().end_walk(copy)?;
             // Keep the log from this position on, since the peer needs it after installing the snapshot.
             group.replica_mut().snapshot_taken(peer);

@@ -134,7 +134,7 @@ impl ClusterClock {
         // A lost zone may have had half of the pods or more. All remaining clocks together then count as a majority.
         let half = if heard.len() <= half && self.lacks_one_zone() { heard.len() - 1 } else { half };
         let has_waited = now.since(*self.first_tick_at.get_or_insert(now)) >= PEERS_AWAITED;
-        let goes_alone = commits_alone && has_waited && !breaks::is("lone-pod-has-no-clock");
+        let goes_alone = commits_alone && has_waited;
 
         if heard.windows(half + 1).any(|majority| agree(majority[0], majority[half])) {
             // The lower bound is a time that a majority of all clocks has reached. The upper bound is one that a majority has not

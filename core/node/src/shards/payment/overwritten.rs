@@ -7,7 +7,6 @@
 use super::PaymentShard;
 use crate::group::{Replicated, Snapshots};
 use bytes::Bytes;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::Incarnation;
 use kassa_protocols::tables::Change;
 use kassa_shop::batch::BatchRecord;
@@ -42,7 +41,7 @@ impl PaymentShard {
             // read its first page at the next checkpoint.
             let batches = self.service.machine().order_batches().to_vec();
             let has_new_batch = newest(&batches) > Some(self.overwritten.done);
-            if has_new_batch && !breaks::is("overwritten-kept") {
+            if has_new_batch {
                 self.overwritten.pass = Some((batches, None));
             }
             return Vec::new();

@@ -104,8 +104,7 @@ impl StockShard {
             }
             Outcome::Busy => {
                 self.participant.still_busy(txn);
-                let is_released =
-                    self.under_way.has(Work::Resolve(from, txn)) && !breaks::is("released-reserve-queued");
+                let is_released = self.under_way.has(Work::Resolve(from, txn));
                 if !is_released && to_queue.is_some_and(|request| self.enqueue(from, *request)) {
                     return;
                 }

@@ -197,8 +197,7 @@ impl<'a> Loads<'a> {
             return Some(Reason::Leaves { can_wait, pod: Reverse(from), destination_load, staying_load });
         }
         let [before, after] = [from, to].map(|pod| self.neighbours(wanted, from, pod));
-        let spreads = after < before;
-        if spreads && !breaks::is("replicas-share-zone") {
+        if after < before {
             return Some(Reason::Spreads { neighbours: Reverse(before), load: Reverse(self.held(from)) });
         }
         let difference = self.held(from).saturating_sub(self.held(to));

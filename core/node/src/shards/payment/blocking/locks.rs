@@ -7,7 +7,6 @@
 use super::PaymentWait;
 use crate::group::Waiter;
 use kassa_contract::request::UserId;
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::TxnId;
 use kassa_protocols::time::{Span, Time};
@@ -52,7 +51,7 @@ impl Locks {
     /// it passes.
     pub fn admit(&mut self, command: Command, waiter: Waiter<PaymentWait>) -> Locking {
         let Some(user) = command.user() else { return Locking::Now(command, waiter) };
-        let taken = self.held.contains_key(user) && !breaks::is("user-not-locked");
+        let taken = self.held.contains_key(user);
         if !taken && !self.waiting.contains_key(user) {
             self.lock_if_vote(&command);
             return Locking::Now(command, waiter);

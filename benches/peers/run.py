@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures kassa beside other systems with three synced replicas, in turns, and prints a table of medians.
 
-Needs Debian's nginx, wrk, postgresql and etcd-server. docs/benchmarks.md says what a purchase is in each system.
+Needs Debian's nginx, wrk, postgresql and etcd-server. docs/benchmarks.md says what a purchase is in kassa and in TigerBeetle.
 Example: benches/peers/run.py --tigerbeetle ./tigerbeetle
 """
 

@@ -238,6 +238,18 @@ proptest! {
 }
 
 #[test]
+fn a_lookup_waits_for_the_confirmation_of_its_item() {
+    let (mut replica, query) = (with_one_reserved(), Query::Lookup([ITEMS[0].into()].into()));
+    replica.run(&Command::Clock(LedgerTime(1)));
+    let confirm = |n| Command::Confirm { txns: smallvec![txn(0, 1, n)], watermark: txn(0, 0, 0) };
+    let effects = [1, 2].map(|n| replica.stock.effect(&confirm(n), &query));
+    assert_eq!(effects, [Effect::Changes, Effect::Nothing]);
+    let before = replica.stock.query(&mut replica.state, &query);
+    replica.run(&confirm(1));
+    assert_ne!(replica.stock.query(&mut replica.state, &query), before);
+}
+
+#[test]
 fn a_lookup_waits_for_a_delivery_that_confirms_its_item_without_naming_it() {
     let (replica, query) = (with_one_reserved(), Query::Lookup([ITEMS[0].into()].into()));
     let effect_of = |confirm| {

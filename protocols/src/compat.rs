@@ -10,6 +10,13 @@ impl Members {
         self.len() / 2 + 1
     }
 
+    /// Whether the two memberships differ by at most one member, which ensures that their majorities intersect.
+    #[must_use]
+    pub fn overlap(&self, others: &Self) -> bool {
+        let shared = self.iter().filter(|member| others.contains(*member)).count();
+        self.len() + others.len() - 2 * shared <= 1
+    }
+
     /// Adds or removes one member on the way to `wanted`. Use [`Reconfiguration`].
     #[must_use]
     pub fn towards(
@@ -62,6 +69,7 @@ mod tests {
     fn the_released_steps_change_one_member() {
         let [from, wanted, both] = [&[0, 1, 2][..], &[0, 1, 3], &[0, 1, 2, 3]]
             .map(|pods| Members::of(pods.iter().map(|&it| PodId(it).into())));
+        assert!(from.overlap(&both) && both.overlap(&wanted) && !from.overlap(&wanted));
         let me = PodId(0).into();
         assert_eq!(from.towards(&wanted, me, |_| Presence::KeepsUp, |_| true), Some(both));
         let without_p1 = |it: Member| if it.pod == PodId(1) { Presence::Away } else { Presence::KeepsUp };

@@ -167,7 +167,7 @@ impl Members {
     }
 
     /// Whether every quorum of these members intersects every quorum of `others`.
-    pub(crate) fn overlap(&self, others: &Self) -> bool {
+    pub(crate) fn quorums_intersect(&self, others: &Self) -> bool {
         let leaves_quorum = |taken: Seats| {
             let taken = self.only(taken);
             others.is_quorum(|member| !taken.contains(member))
@@ -281,13 +281,13 @@ mod tests {
 
     #[test]
     fn quorums_before_and_after_a_change_overlap() {
-        assert!(members(&[0, 1, 2]).overlap(&members(&[0, 1])));
-        assert!(members(&[0, 1, 2]).overlap(&members(&[0, 1, 2, 3])));
-        assert!(!members(&[0, 1, 2]).overlap(&members(&[0, 1, 3])));
-        assert!(!members(&[0]).overlap(&members(&[0, 1, 2])));
+        assert!(members(&[0, 1, 2]).quorums_intersect(&members(&[0, 1])));
+        assert!(members(&[0, 1, 2]).quorums_intersect(&members(&[0, 1, 2, 3])));
+        assert!(!members(&[0, 1, 2]).quorums_intersect(&members(&[0, 1, 3])));
+        assert!(!members(&[0]).quorums_intersect(&members(&[0, 1, 2])));
         let moving = joint(&[0, 1, 2], &[0, 1, 3]);
-        assert!(moving.overlap(&moving.old_half()) && moving.new_half().overlap(&moving));
-        assert!(!moving.overlap(&members(&[1, 2, 3])), "p0 and p1 would go on beside p2 and p3");
+        assert!(moving.quorums_intersect(&moving.old_half()) && moving.new_half().quorums_intersect(&moving));
+        assert!(!moving.quorums_intersect(&members(&[1, 2, 3])), "p0 and p1 would go on beside p2 and p3");
     }
 
     #[test]

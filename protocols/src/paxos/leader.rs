@@ -122,7 +122,10 @@ impl Replica {
         }
         assert!(members.contains(self.config.me), "a leader does not remove itself");
         let is_unchecked = breaks::is("two-at-once") || breaks::is("joint-changes-further");
-        assert!(members.overlap(self.log.members()) || is_unchecked, "quorums before and after intersect");
+        assert!(
+            members.quorums_intersect(self.log.members()) || is_unchecked,
+            "quorums before and after intersect"
+        );
         self.append_own(now, Body::Members(Box::new(members)));
         true
     }

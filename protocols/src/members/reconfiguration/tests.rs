@@ -32,7 +32,9 @@ impl Scene {
             may_begin_joint: self.may_begin_joint,
         };
         let next = |at: &Members| {
-            reconfiguration.next(at).inspect(|next| assert!(next.overlap(at), "{next:?} after {at:?}"))
+            reconfiguration
+                .next(at)
+                .inspect(|next| assert!(next.quorums_intersect(at), "{next:?} after {at:?}"))
         };
         std::iter::successors(Some(from), next).skip(1).take(9).map(|it| it.to_string()).collect()
     }

@@ -24,7 +24,7 @@ use serde::Deserialize;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 /// How often the StatefulSet's `replicas`, the wanted number of pods, is read from the Kubernetes API server.
@@ -46,8 +46,25 @@ pub struct StatefulSet {
     host: String,
     port: u16,
     account: PathBuf,
-    /// The StatefulSet's `replicas` as last read from the API server. All clones share this value.
-    last_read: Arc<Mutex<Option<u8>>>,
+    /// All clones share this value.
+    last_read: Arc<LastRead>,
+}
+
+/// The StatefulSet's `replicas` as last read from the API server, with the time of the question.
+///
+/// A stopping pod asks in two loops. So the answer to an earlier question may arrive last, and must not hide a scale-down.
+#[derive(Debug, Default)]
+struct LastRead(Mutex<Option<(Instant, u8)>>);
+
+impl LastRead {
+    fn record(&self, asked_at: Instant, pods: u8) {
+        let mut last = self.0.lock();
+        *last = (*last).max(Some((asked_at, pods)));
+    }
+
+    fn pods(&self) -> Option<u8> {
+        self.0.lock().map(|(_, pods)| pods)
+    }
 }
 
 /// The API server has answered, but not with the StatefulSet.
@@ -139,7 +156,7 @@ impl StatefulSet {
     /// Whether this pod is stopping because the StatefulSet was scaled below the number of copies of each shard. That pauses
     /// the cluster, and no data moves.
     pub fn is_paused(&self) -> bool {
-        self.last_read.lock().is_some_and(|pods| pods < self.least && pods <= self.pod)
+        self.last_read.pods().is_some_and(|pods| pods < self.least && pods <= self.pod)
     }
 
     /// If a scale-down removes this pod, waits until its shards have moved to other pods. Gives `true` if the pod has left the
@@ -158,7 +175,7 @@ impl StatefulSet {
             let is_unwanted = match &read {
                 Ok(pods) => self.is_beyond(*pods),
                 Err(_) => {
-                    self.last_read.lock().is_some_and(|pods| self.is_beyond(pods))
+                    self.last_read.pods().is_some_and(|pods| self.is_beyond(pods))
                         || self.is_beyond(plan.pods)
                 }
             };
@@ -198,11 +215,12 @@ impl StatefulSet {
     /// `kept` holds the connection between two calls, since a TLS handshake costs the API server several times as much as an answer.
     /// A failure empties `kept`, so the next call reads the CA's certificate again.
     async fn replicas(&self, kept: &mut Option<Client>, wait: Duration) -> anyhow::Result<u8> {
+        let asked_at = Instant::now();
         let asking = async {
             let client = kept.take().map_or_else(|| self.client(), Ok)?;
             let pods = self.read(&client).await?;
             *kept = Some(client);
-            *self.last_read.lock() = Some(pods);
+            self.last_read.record(asked_at, pods);
             Ok(pods)
         };
         timeout(wait, asking).await.context("the API server does not answer")?
@@ -346,5 +364,15 @@ mod tests {
         set.account = "/nowhere".into();
         expect!["/nowhere/ca.crt cannot be read: No such file or directory (os error 2)"]
             .assert_eq(&format!("{:#}", set.replicas(&mut None, WAIT).await.unwrap_err()));
+    }
+
+    #[test]
+    fn a_late_answer_to_an_earlier_question_is_ignored() {
+        let (last_read, start) = (LastRead::default(), Instant::now());
+        last_read.record(start + EVERY, 3);
+        last_read.record(start, 4);
+        assert_eq!(last_read.pods(), Some(3));
+        last_read.record(start + 2 * EVERY, 2);
+        assert_eq!(last_read.pods(), Some(2));
     }
 }

@@ -199,6 +199,8 @@ def check():
     assert (answer := put())[0] == 504, f"pod 2 may have done it: {answer}"
 
 
+# A script's background job ignores SIGQUIT, and a shell cannot trap a signal that it inherits as ignored.
+signal.signal(signal.SIGQUIT, signal.SIG_DFL)
 serve(socketserver.UDPServer(("127.0.0.1", NAMES), NameServer))
 for number in range(12):
     serve(http.server.ThreadingHTTPServer((address(number), PODS), Pod))

@@ -290,13 +290,13 @@ fn a_cut_has_its_checkouts_complete_and_nothing_of_later_ones() {
     shop.stock(&stock::Command::Create { key: OpId(9), item: "later".into(), price: Money::ZERO });
 
     let accounts = |module| json!(now(export::accounts(&shop, &settled, Shard::new(module, 0))).unwrap());
-    let item = |sku, units| {
+    let item = |sku, units, version| {
         json!({
-            "sku": sku, "price": "3", "available": units, "reserved": 0, "held": 0, "on_hand": units, "version": 2,
+            "sku": sku, "price": "3", "available": units, "reserved": 0, "held": 0, "on_hand": units, "version": version,
             "committed": 0, "prices": {}, "has_price": true, "for_sale": true, "locations": {}, "name": null,
         })
     };
-    assert_eq!(accounts(Module::Stock), json!([item("cup", 10), item("pen", 8)]));
+    assert_eq!(accounts(Module::Stock), json!([item("cup", 10, 2), item("pen", 8, 3)]));
     assert_eq!(
         accounts(Module::Payment),
         json!([{"id": "ann", "balance": "94", "version": 3, "balances": {}}])
@@ -312,6 +312,20 @@ fn a_cut_has_its_checkouts_complete_and_nothing_of_later_ones() {
     }));
     let refused = now(export::accounts(&shop, &settled, Shard::new(Module::Stock, 0)));
     assert!(refused.unwrap_err().to_string().starts_with("a batch was loaded"));
+}
+
+#[test]
+fn an_exported_item_never_has_the_version_of_a_change_that_the_export_lacks() {
+    let shop = Shop::new();
+    shop.reserve(1);
+    shop.charge(1);
+    let cut = now(shop.cut()).unwrap();
+    shop.stock(&stock::Command::Add { key: OpId(9), item: "pen".into(), units: 5 });
+    shop.confirm(txn(1));
+    let settled = Settled { cut, ..now(Settled::take(&shop)).unwrap() };
+
+    let items = json!(now(export::accounts(&shop, &settled, Shard::new(Module::Stock, 0))).unwrap());
+    assert_eq!([&items[1]["on_hand"], &items[1]["version"]], [8, 2]);
 }
 
 #[test]

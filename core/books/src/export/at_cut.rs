@@ -80,11 +80,17 @@ impl AtCut {
 
     /// Applies a stock entry from after the cut that still counts, because it carries out a decision that payment made
     /// within the cut.
+    ///
+    /// An import sets an exported count only if the item still has the exported version. So the version follows the entry,
+    /// unless the export lacks an earlier entry: the import would undo that entry's change.
     pub fn complete(&mut self, posting: &Posting) {
         if let Some(numbers) = &mut self.numbers
             && numbers.balance.incarnation() == posting.balance.incarnation()
         {
             numbers.add(&posting.change, 1);
+            if posting.version == numbers.version + 1 {
+                numbers.version = posting.version;
+            }
         }
     }
 

@@ -16,7 +16,6 @@ impl Shop {
         let hold =
             r#"{"lines": [{"sku": "MUG", "quantity": 1}], "payment": "external", "hold_seconds": 900}"#;
         shop.put("customers/buyer/orders/held", hold);
-        // The answer to a capture waits until stock has caught up.
         sell(shop.port(), "sold", "MUG");
         shop
     }

@@ -87,7 +87,9 @@ async fn an_open_loop_sees_a_stall_that_a_closed_one_hardly_does() {
     let _turn = quiet_turn();
     let (open, still) = stalled(Some(500.0), 16).await;
     let still_us = u64::try_from(still.as_micros()).unwrap();
-    assert!(open.errors.is_empty(), "{:?}", open.errors);
+    // If the machine pauses just before the end of the load, the last requests are never sent.
+    assert!(open.errors.keys().all(|code| code == engine::NEVER_SENT), "{:?}", open.errors);
+    assert!(open.silence > still * 3 / 4, "{:?}", open.silence);
     // Some 2,000 requests were due, and 500 of them while the server stood still: a tenth of all waited more than
     // half of that time, one in a hundred nearly all of it.
     let latency = &open.latency_us;
@@ -104,9 +106,7 @@ async fn an_open_loop_sees_a_stall_that_a_closed_one_hardly_does() {
     assert!(latency.max() >= still_us * 9 / 10, "{}", latency.max());
     assert!(latency.count_between(still_us / 2, still_us * 10) >= 2);
     assert!(latency.value_at_quantile(0.99) < still_us / 2, "{}", latency.value_at_quantile(0.99));
-    for (tally, still) in [(open, still), (closed, still)] {
-        assert!(tally.silence > still * 3 / 4, "{:?}", tally.silence);
-    }
+    assert!(closed.silence > still * 3 / 4, "{:?}", closed.silence);
 }
 
 #[tokio::test]

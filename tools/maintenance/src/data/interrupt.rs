@@ -75,6 +75,7 @@ pub fn clean_up_and_exit(exit: u8) -> ! {
     let flag = |name: &str, path: &PathBuf| OsString::from_iter([name.as_ref(), path.as_os_str()]);
     let flags = workspaces.iter().map(|dir| flag("--workspace=", dir));
     let flags = flags.chain(copies.iter().map(|dir| flag("--copy=", dir)));
+    halt_threads_that_panic(exit);
     if let Ok(program) = std::env::current_exe() {
         // `exec` returns only if it fails, as when the program's file is gone. This process then deletes the directories
         // itself.
@@ -87,6 +88,18 @@ pub fn clean_up_and_exit(exit: u8) -> ! {
         report(dir, workspace::clear(dir));
     }
     std::process::exit(exit.into())
+}
+
+/// Keeps a panic of another thread from ending the process before the directories are deleted. Linux refuses to start a thread
+/// while `exec` is under way, and `std::thread::spawn` then panics.
+fn halt_threads_that_panic(exit: u8) {
+    let cleaner = std::thread::current().id();
+    std::panic::set_hook(Box::new(move |_| {
+        while std::thread::current().id() != cleaner {
+            std::thread::park();
+        }
+        std::process::exit(exit.into());
+    }));
 }
 
 /// Runs `kassa clean-up`, which deletes the temporary directories of an interrupted command, and exits.

@@ -7,6 +7,7 @@ import { coinOf } from "../currencies.js";
 import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
+import { figuresInBooks } from "./figures.js";
 import { type Finding, type Matter, matterIn, matterOfOrder } from "./matters.js";
 import { mismatchesOf } from "./mismatches.js";
 import { blockOf, lostBlocks } from "./refunds.js";
@@ -212,13 +213,14 @@ function unrecorded(books: Books, debts: Debt[]): number {
 function* lostDebts(books: Books): Generator<Matter> {
   const { caution, circumstances } = disputeCaution(books);
   for (const { key, amount = "0", cause } of lostBlocks(books)) {
-    yield matterOfOrder(books.order, books.payment.id, amount, {
+    const finding: Finding = {
       kind: "refund_owed",
       about: key,
       problem: `A refund of ${amount} was not sent to the card, and the order has lost it, as in a restore. ${cause}`,
       nextStep: `${caution}Refund it again, ${LESS_REPAID}. Then dismiss this matter.`,
       circumstances,
-    });
+    };
+    yield matterOfOrder(books.order, books.payment.id, amount, finding, figuresInBooks(books));
   }
 }
 

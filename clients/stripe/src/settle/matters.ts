@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import type { Order } from "kassa-client/exact";
 import type { Books } from "./books.js";
+import { type Figures, figuresInBooks, figuresOfOrder } from "./figures.js";
 
 /** DESIGN.md says when each kind opens and closes. */
 export const MATTER_KINDS = [
@@ -37,6 +38,8 @@ export interface Matter {
   currency: string | null;
   problem: string;
   next_step: string;
+  /** As they were when the matter was last found. A matter that kassa-stripe 0.5.0 has listed lacks them. */
+  figures?: Figures;
 }
 
 export interface Finding {
@@ -48,7 +51,7 @@ export interface Finding {
   circumstances?: unknown;
 }
 
-type Place = Pick<Matter, "order" | "payment" | "amount" | "currency">;
+type Place = Pick<Matter, "order" | "payment" | "amount" | "currency" | "figures">;
 
 export function matterAt(place: Place, { kind, about, problem, nextStep, circumstances }: Finding): Matter {
   const identity = JSON.stringify([kind, place.order?.ref, place.payment, about, place.amount, circumstances]);
@@ -56,10 +59,17 @@ export function matterAt(place: Place, { kind, about, problem, nextStep, circums
   return { id, kind, ...place, about: about ?? null, problem, next_step: nextStep };
 }
 
-export function matterOfOrder(order: Order, payment: string | null, amount: string, finding: Finding): Matter {
+export function matterOfOrder(
+  order: Order,
+  payment: string | null,
+  amount: string,
+  finding: Finding,
+  atStripe: Figures["stripe"] = null,
+): Matter {
   const { ref, customer, id, currency } = order;
-  return matterAt({ order: { ref, customer, id }, payment, amount, currency }, finding);
+  const figures = { stripe: atStripe, kassa: figuresOfOrder(order) };
+  return matterAt({ order: { ref, customer, id }, payment, amount, currency, figures }, finding);
 }
 
 export const matterIn = (books: Books, amount: number, finding: Finding): Matter =>
-  matterOfOrder(books.order, books.payment.id, books.toKassa(amount), finding);
+  matterOfOrder(books.order, books.payment.id, books.toKassa(amount), finding, figuresInBooks(books));

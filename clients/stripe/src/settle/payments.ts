@@ -9,30 +9,20 @@ import { quote } from "../text.js";
 import { Books, isOurs, type Systems, sum } from "./books.js";
 import { correctOrder } from "./corrections.js";
 import { debtMatters } from "./debts.js";
+import { figuresOfPayment } from "./figures.js";
 import { goodsMatters } from "./goods.js";
-import { type Matter, matterOfOrder } from "./matters.js";
+import { type Finding, type Matter, matterOfOrder } from "./matters.js";
 import { mismatchMatters } from "./mismatches.js";
+import type { Settlement } from "./outcomes.js";
 import { payRefunds } from "./refunds.js";
 import { findOrder, strayPayment } from "./strays.js";
+
+export type { Outcome, Settlement } from "./outcomes.js";
 
 /** The id of the refund that undoes a sale whose card could not be captured. After a shipment's void, a number follows. */
 export const CARD_FAILED = "card-failed";
 /** Each round changes something. An order has at most 64 refunds, and each is recorded, voided or blocked once. */
 const ROUNDS_MAX = 200;
-
-/**
- * - `paid`: the card is charged, and the order names this payment.
- * - `canceled`: the card is not charged, and never will be.
- * - `open`: the card is not authorized yet, or was declined.
- * - `needs_staff`: the card is authorized or charged, but not for a paid order. A matter says more.
- * - `ignored`: Stripe does not know the payment, it has no `metadata.kassa_order`, or its order is not among those to settle.
- */
-export type Outcome = "paid" | "canceled" | "open" | "needs_staff" | "ignored";
-
-export interface Settlement {
-  outcome: Outcome;
-  matters: Matter[];
-}
 
 /**
  * Does whatever is left to do until kassa and Stripe agree about a payment, and says what is left for a person.
@@ -65,7 +55,7 @@ async function settleOnce(systems: Systems, id: string): Promise<Settlement | un
   // Another call may have captured the order after it was read here.
   if (isAuthorized && payment.status === "succeeded" && order.reference !== id) return undefined;
   if (order.reference !== id) return strayPayment(stripe, payment, order);
-  if (payment.status === "canceled") return { outcome: "canceled", matters: await undoSale(kassa, order, id) };
+  if (payment.status === "canceled") return { outcome: "canceled", matters: await undoSale(kassa, order, payment) };
   if (payment.status !== "succeeded") {
     // Only `succeeded` and `canceled` are final. A declined capture may leave the payment open for another card, so close such a payment.
     const { status } = await stripe.paymentIntents.retrieve(id);
@@ -131,7 +121,11 @@ async function readAfterRefusal(stripe: Stripe, id: string, error: unknown): Pro
 }
 
 /** The order is paid in kassa, but its card can never be captured. Puts the units on sale again, and gives the wallet its part back. */
-async function undoSale(kassa: Kassa, { ref, voided_shipments }: Order, payment: string): Promise<Matter[]> {
+async function undoSale(
+  kassa: Kassa,
+  { ref, voided_shipments }: Order,
+  payment: Stripe.PaymentIntent,
+): Promise<Matter[]> {
   // A shipment's void leaves more units to cancel, which takes a refund with a new id.
   const id = voided_shipments.length > 0 ? `${CARD_FAILED}-${voided_shipments.length}` : CARD_FAILED;
   try {
@@ -143,11 +137,13 @@ async function undoSale(kassa: Kassa, { ref, voided_shipments }: Order, payment:
 }
 
 /** Staff may have shipped units or given store credit before the sale was undone, and may refund later. */
-function* unchargedMatters(order: Order, payment: string): Generator<Matter> {
+function* unchargedMatters(order: Order, payment: Stripe.PaymentIntent): Generator<Matter> {
+  const matterOf = (amount: string, finding: Finding) =>
+    matterOfOrder(order, payment.id, amount, finding, figuresOfPayment(payment));
   const cardPartOf = (part: { external_amount: string }) => toStripeAmount(part.external_amount, order.currency);
   const owed = cardPartOf(order) - sum(order.refunds.map(cardPartOf));
   if (owed > 0) {
-    yield matterOfOrder(order, payment, fromStripeAmount(owed, order.currency), {
+    yield matterOf(fromStripeAmount(owed, order.currency), {
       kind: "card_not_charged",
       problem: "The card could not be charged, and the customer has got goods or store credit from this order.",
       nextStep:
@@ -157,7 +153,7 @@ function* unchargedMatters(order: Order, payment: string): Generator<Matter> {
   }
   for (const { id, external_amount, unshipped } of order.refunds) {
     if (unshipped || external_amount === "0") continue;
-    yield matterOfOrder(order, payment, external_amount, {
+    yield matterOf(external_amount, {
       kind: "card_not_charged",
       about: id,
       problem: `No card gets refund ${quote(id)}, because the card was never charged.`,

@@ -7,8 +7,9 @@ import { findPayment, hasFailed } from "../stripe.js";
 import { quote } from "../text.js";
 import { isOurs, listDisputes, listRefunds, type Systems, sum } from "./books.js";
 import { refundPending, waitsForStaff } from "./debts.js";
-import { type Matter, matterAt, matterOfOrder } from "./matters.js";
-import type { Settlement } from "./payments.js";
+import { figuresOfOrder, figuresOfPayment, readFigures } from "./figures.js";
+import { type Finding, type Matter, matterAt, matterOfOrder } from "./matters.js";
+import type { Settlement } from "./outcomes.js";
 import { withheldBy } from "./withdrawals.js";
 
 /** `ref` may be any text that somebody has put into a payment's metadata. */
@@ -37,11 +38,16 @@ export async function strayPayment(
   // A customer can dispute money that was already refunded.
   const atStake = Math.max(kept, sum(disputes.map(({ amount }) => amount)));
   const currency = payment.currency.toUpperCase();
+  const figures = {
+    stripe: figuresOfPayment(payment, refunds, disputes),
+    kassa: order?.currency === currency ? figuresOfOrder(order) : null,
+  };
   const placeOf = (amount: number) => ({
     order: { ref: payment.metadata.kassa_order!, customer: order?.customer ?? null, id: order?.id ?? null },
     payment: payment.id,
     amount: isSupported(currency) ? fromStripeAmount(amount, currency) : null,
     currency,
+    figures,
   });
   const pending = refunds.filter(waitsForStaff).map((it) => matterAt(placeOf(it.amount), refundPending(it)));
   if (atStake <= 0) return { outcome: "canceled", matters: pending };
@@ -96,7 +102,7 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
   const why = payment
     ? `Payment ${payment.id} does not have this order's ref as metadata.kassa_order.`
     : `Stripe has no payment with the order's reference, ${reference === null ? "null" : quote(reference)}.`;
-  const matter = matterOfOrder(order, payment?.id ?? null, external_amount, {
+  const finding: Finding = {
     kind: "payment_unknown",
     problem: `The order is paid in kassa, but its payment is not found, so its refunds wait. ${why}`,
     nextStep:
@@ -105,6 +111,8 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
       "Before you pay a refund by hand, void it and record it again as settled, so that it is never sent. " +
       "If such orders are not paid through Stripe, narrow KASSA_STRIPE_ORDERS.",
     circumstances: refunded,
-  });
-  return { matters: [matter] };
+  };
+  const isComparable = payment && payment.currency.toUpperCase() === order.currency;
+  const atStripe = isComparable ? await readFigures(systems.stripe, payment) : null;
+  return { matters: [matterOfOrder(order, payment?.id ?? null, external_amount, finding, atStripe)] };
 }

@@ -10,7 +10,7 @@ import anyio
 import httpx
 
 from ._call import Call
-from ._connections import CLOSED, BasePool
+from ._connections import CLOSED, BasePool, IdleConnections
 
 # httpx's default.
 CONNECTIONS_MAX = 100
@@ -33,7 +33,7 @@ class LoopConnections:
 
     def __init__(self, by_host: dict[Host, "LoopConnections"], limit: int) -> None:
         self.slots = anyio.Semaphore(limit)
-        self.idle: list[httpx.AsyncClient] = []
+        self.idle = IdleConnections[httpx.AsyncClient](limit)
         # httpcore's streams within the caller's httpx client.
         self.streams: WeakSet[Any] = WeakSet()
         self.lifetime = self._live(by_host, current_host())
@@ -69,7 +69,7 @@ class LoopConnections:
             by_host.pop(host, None)
             if host[0] == os.getpid():
                 with anyio.CancelScope(shield=True):
-                    for connection in [*self.idle, *self.streams]:
+                    for connection in [*iter(self.idle.take, None), *self.streams]:
                         await connection.aclose()
 
 
@@ -93,8 +93,8 @@ class AsyncPool(BasePool):
         if connections := self._by_host.get(current_host()):
             await connections.lifetime.aclose()
 
-    async def _send_on(self, idle: list[httpx.AsyncClient], call: Call) -> httpx.Response:
-        http = idle.pop() if idle else httpx.AsyncClient(**self._http_options)
+    async def _send_on(self, idle: IdleConnections[httpx.AsyncClient], call: Call) -> httpx.Response:
+        http = idle.take() or httpx.AsyncClient(**self._http_options)
         is_reusable = False
         try:
             response = await http.send(call.build_request(http))
@@ -102,10 +102,11 @@ class AsyncPool(BasePool):
             return response
         finally:
             if is_reusable and not self._is_closed:
-                idle.append(http)
+                idle.put(http)
             else:
-                with anyio.CancelScope(shield=True):
-                    await http.aclose()
+                await _close(http)
+            for surplus in idle.take_surplus():
+                await _close(surplus)
 
 
 _by_client: WeakKeyDictionary[httpx.AsyncClient, dict[Host, LoopConnections]] = WeakKeyDictionary()
@@ -119,10 +120,10 @@ class CallersAsyncClient:
 
     def __init__(self, http: httpx.AsyncClient) -> None:
         self._http = http
-        # httpx has no public way to read a client's limit.
+        # httpx has no public way to read a client's limit. A test notices if these private fields change.
         pool = getattr(getattr(http, "_transport", None), "_pool", None)
-        limit: int = getattr(pool, "_max_connections", CONNECTIONS_MAX)
-        self._limit = SHARED_CONNECTIONS_MAX if limit == CONNECTIONS_MAX else limit
+        limit = getattr(pool, "_max_connections", None)
+        self._limit = limit if isinstance(limit, int) and limit != CONNECTIONS_MAX else SHARED_CONNECTIONS_MAX
 
     async def send(self, call: Call) -> httpx.Response:
         by_host = _by_client.setdefault(self._http, {})
@@ -160,6 +161,11 @@ class CallersAsyncClient:
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
+
+
+async def _close(http: httpx.AsyncClient) -> None:
+    with anyio.CancelScope(shield=True):
+        await http.aclose()
 
 
 def _is_open(stream: Any) -> bool:

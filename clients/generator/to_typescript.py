@@ -9,6 +9,8 @@ from document import Document, Operation, Record, Type
 SCALARS = {"integer": "number", "decimal": "Decimal", "date": "string", "date-time": "string"}
 # Similar writes take these fields, so a caller may give them to a write that has no body.
 FIELDS_OF_OTHER_WRITES = "adjustment if_version"
+# A stub may answer with only some fields of these records.
+STUBBED_RECORDS = ("Customer", "Item", "Order")
 
 
 def files(document: Document) -> dict[str, str]:
@@ -22,10 +24,11 @@ def files(document: Document) -> dict[str, str]:
         *(declaration(record) for _, record in sorted({**document.records, **inputs}.items())),
     ]
     operations = [
-        """import { type BulkResult, sendRows } from "../bulk.js";
+        """import { sendRows } from "../bulk.js";
         import { path } from "../encoding.js";
         import { List } from "../lists.js";
         import { optionsOf, queryOf, type RequestOptions, writeOptions } from "../options.js";
+        import type { BulkResult } from "../results.js";
         import { Transport } from "../transport.js";
         import type * as types from "./types.js";""",
         "export class Operations extends Transport {",
@@ -33,17 +36,31 @@ def files(document: Document) -> dict[str, str]:
         "}",
     ]
     exact = [
-        """import type { BulkResult } from "../bulk.js";
-        import type { Kassa } from "../client.js";
+        """import type { Kassa } from "../client.js";
         import type * as types from "../exact/types.js";
         import type { List } from "../lists.js";
-        import type { RequestOptions } from "../options.js";""",
+        import type { RequestOptions } from "../options.js";
+        import type { BulkResult } from "../results.js";""",
         "export interface ExactOperations extends Kassa {",
         *(f"{comment(it.summary)}{signature(it)};" for it in document.operations),
         "}",
     ]
-    parts = {"types.ts": types, "operations.ts": operations, "exact.ts": exact}
+    parts = {"types.ts": types, "operations.ts": operations, "exact.ts": exact, "fields.ts": fields_of_stubs(document)}
     return {name: "\n\n".join(code) for name, code in parts.items()}
+
+
+def fields_of_stubs(document: Document) -> list[str]:
+    records = {
+        name: {it.name: [it.type.kind, *["null"] * it.type.is_nullable] for it in document.records[name].fields}
+        for name in STUBBED_RECORDS
+    }
+    kinds = sorted({kind for fields in records.values() for kinds in fields.values() for kind in kinds})
+    names = " | ".join(map(json.dumps, records))
+    return [
+        f"export type Kind = {' | '.join(map(json.dumps, kinds))};",
+        comment("The kinds of value that each field of these answers may have.")
+        + f"export const FIELDS: Record<{names}, Record<string, Kind[]>> = {json.dumps(records)};",
+    ]
 
 
 def comment(text: str) -> str:

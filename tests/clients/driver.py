@@ -5,6 +5,7 @@ A line of the input has a call in JSON, or a list of calls that begin in one tur
 
 import asyncio
 import json
+import logging
 import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +16,8 @@ import kassa_client
 IS_ASYNC = sys.argv[1] == "AsyncKassa"
 FUNCTIONS = ("verify_webhook", "to_minor_units", "from_minor_units")
 os.environ["no_proxy"] = "*"
+# Each foreign answer would log a line.
+logging.getLogger("kassa_client").disabled = True
 
 
 @cache
@@ -24,6 +27,7 @@ def connect(_client, text):
     for theirs, ours in (("retryMs", "retry_seconds"), ("timeoutMs", "timeout")):
         if theirs in options:
             options[ours] = options.pop(theirs) / 1000
+    options["trust_answers"] = options.pop("trustAnswers", None)
     return getattr(kassa_client, sys.argv[1])(**options)
 
 

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { after, test } from "node:test";
+import { after, mock, test } from "node:test";
 import { startKassa } from "../../clients/typescript/dist/testing.js";
 import { python, typescript } from "./drivers.mjs";
 import { FOREIGN_ANSWERS } from "./foreign.mjs";
@@ -12,12 +12,16 @@ import { makeHistory, runKassa } from "./history.mjs";
 import { MERGING } from "./merging.mjs";
 import { afterForwarding, answer, cross, cutAnswer, loseAnswer, loseRequest, startProxy } from "./proxy.mjs";
 import { SCENARIOS, times } from "./scenarios.mjs";
+import { STUBS } from "./stubs.mjs";
 
 /** For each client. */
 const PURCHASES = process.env.LONG ? 2000 : 100;
 const KILLS = process.env.LONG ? 9 : 2;
 const BUYERS = 25;
 const PATIENCE_MS = process.env.LONG ? 1_200_000 : 500_000;
+
+// Each foreign answer would log a line.
+mock.method(console, "warn", () => {});
 
 const merging = ({ connect, stop }) => ({
   connect: (options) => connect({ ...options, merge: true }),
@@ -48,13 +52,13 @@ test("scenarios", { concurrency: 20, timeout: PATIENCE_MS }, async (t) => {
   const run = (scenario, connect) => (t) => {
     async function through(faults, options) {
       const proxy = await startProxy(t, url, faults);
-      return { kassa: connect({ url: proxy.url, ...options }), requests: proxy.requests };
+      return { kassa: connect({ url: proxy.url, ...options }), ...proxy };
     }
     return scenario({ t, id: `a/b 茶?#%2F+${randomUUID()}`, url, history, connect, direct: connect({ url }), through });
   };
   await Promise.all(
     drivers.flatMap(([client, { connect, merges }]) =>
-      Object.entries({ ...SCENARIOS, ...FOREIGN_ANSWERS, ...(merges && MERGING) })
+      Object.entries({ ...SCENARIOS, ...FOREIGN_ANSWERS, ...STUBS, ...(merges && MERGING) })
         .filter(([name]) => `${client}: ${name}`.match(process.env.ONLY ?? ""))
         .map(([name, scenario]) => t.test(`${client}: ${name}`, run(scenario, connect))),
     ),

@@ -162,6 +162,8 @@ def test_a_bad_option_is_named(name, value):
         (Kassa, "http_client", httpx.AsyncClient()),
         (AsyncKassa, "http_client", httpx.Client()),
         (AsyncKassa, "merge", "false"),
+        (AsyncKassa, "merge_by", "token"),
+        (Kassa, "trust_answers", "false"),
     ],
 )
 def test_an_option_of_the_wrong_type_is_named(client, name, value):

@@ -1,6 +1,9 @@
 """What the shared scenarios cannot do to merged calls: cancel their tasks, and raise in their request."""
 
 import asyncio
+import json
+from contextvars import ContextVar
+from unittest.mock import patch
 
 import httpx
 import pytest
@@ -8,6 +11,8 @@ import trio
 from kassa_client import AsyncKassa
 
 PURCHASE = {"lines": [{"sku": "mug", "quantity": 1}], "payment": "wallet"}
+
+visitor = ContextVar("visitor")
 
 
 def start_purchases(kassa, ids):
@@ -94,7 +99,58 @@ def test_a_path_that_cannot_be_decoded_goes_singly(kassa_cluster, segment):
     assert [error.code for error in asyncio.run(main())] == ["bad_id", "item_not_found"]
 
 
-def test_merging_is_refused_under_trio(stub):
-    with pytest.raises(NotImplementedError, match="merge needs asyncio"):
-        trio.run(AsyncKassa(stub.url, merge=True).get_item, "mug")
+def test_calls_go_singly_under_trio(stub):
+    assert trio.run(AsyncKassa(stub.url, merge=True).get_item, "mug").sku == "mug"
+
+
+def buy_as_visitors(stub, ids, **options):
+    """Each id begins with its visitor. Returns the visitor that a hook has seen for each request, and the ids."""
+    sent = []
+
+    async def note(request):
+        rows = json.loads(request.content).get("orders", [{"id": request.url.path.rpartition("/")[2]}])
+        sent.append(f"{visitor.get()}: {','.join(row['id'] for row in rows)}")
+
+    async def buy(kassa, id):
+        visitor.set(id[0])
+        assert (await kassa.place_order("c", id, **PURCHASE)).id == id
+
+    async def main():
+        http = httpx.AsyncClient(event_hooks={"request": [note]})
+        async with AsyncKassa(stub.url, merge=True, http_client=http, **options) as kassa:
+            await asyncio.gather(*(buy(kassa, id) for id in ids))
+
+    asyncio.run(main())
+    return sorted(sent)
+
+
+def test_only_calls_with_equal_results_of_merge_by_share_a_request(stub, caplog):
+    sent = buy_as_visitors(stub, ["a1", "b1", "c1", "a2", "b2"], merge_by=visitor.get)
+    assert (sent, caplog.messages) == (["a: a1,a2", "b: b1,b2", "c: c1"], [])
+
+
+@pytest.mark.filterwarnings("error")
+def test_without_merge_by_an_http_client_is_warned_of_and_has_the_context_of_the_first_caller(stub, caplog):
+    assert buy_as_visitors(stub, ["a1", "b1"]) == ["a: a1,b1"]
+    AsyncKassa(stub.url, merge=True)
+    AsyncKassa(stub.url, http_client=httpx.AsyncClient())
+    [line] = caplog.messages
+    assert "context of the first. Set merge_by" in line
+
+
+def test_a_result_of_merge_by_that_cannot_be_hashed_is_named(stub):
+    with pytest.raises(TypeError, match="merge_by must return a hashable value"):
+        buy_as_visitors(stub, ["a1"], merge_by=list)
     assert stub.seen == []
+
+
+def test_a_turn_whose_end_never_comes_does_not_block_the_next(stub):
+    async def main():
+        kassa = AsyncKassa(stub.url, merge=True)
+        stuck = kassa.place_order("c", "1", **PURCHASE)
+        with patch.object(asyncio.get_running_loop(), "call_soon"):
+            stuck.send(None)
+        assert (await asyncio.wait_for(kassa.place_order("c", "2", **PURCHASE), 20)).id == "2"
+        stuck.close()
+
+    asyncio.run(main())

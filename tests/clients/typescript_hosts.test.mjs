@@ -38,7 +38,10 @@ test("an error of the program or its framework is not repeated, and reaches the 
       (kassa) => Promise.all([kassa.getItem("a"), kassa.getItem("b")]),
     ]) {
       const fetch = t.mock.fn(failWith(error));
-      await assert.rejects(call(new Kassa({ url, fetch, retryMs: 0, merge: true })), (thrown) => thrown === error);
+      await assert.rejects(
+        call(new Kassa({ url, fetch, retryMs: 0, merge: true, mergeBy: () => null })),
+        (thrown) => thrown === error,
+      );
       assert.equal(fetch.mock.callCount(), 1);
     }
   }
@@ -52,6 +55,7 @@ test("a failure of the network is repeated, in the words of each host", async (t
     Object.assign(new TypeError("Malformed_HTTP_Response fetching"), { code: "Malformed_HTTP_Response" }),
     Object.assign(new Error("read"), { code: "ECONNRESET" }),
     new Error("Network connection lost."),
+    new Error("internal error; reference = 8c4s1e0kq7"),
     new Error("read ECONNRESET"),
     new DOMException("The wrapper's own time limit has passed", "AbortError"),
     new DOMException("The operation was aborted due to timeout", "TimeoutError"),

@@ -18,10 +18,10 @@ export interface Row {
   bytes: number;
 }
 
-export const rowOf = (json: string): Row => ({
-  fields: JSON.parse(json),
-  bytes: new TextEncoder().encode(json).length,
-});
+export const rowOf = (json: string): Row => ({ fields: JSON.parse(json), bytes: bytesOf(json) });
+
+/** The length in UTF-8. Jest's jsdom has no `TextEncoder`. */
+const bytesOf = (json: string) => json.replace(/\P{ASCII}+/gu, (text) => encodeURI(text).replace(/%../g, "%")).length;
 
 export function batchesOfRows<R extends Row>(rows: readonly R[]): R[][] {
   const linesOf = ({ fields }: Row) => (Array.isArray(fields?.lines) ? fields.lines.length : 0);

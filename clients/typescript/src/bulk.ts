@@ -7,14 +7,9 @@ import { toJson } from "./encoding.js";
 import { KassaError, OutcomeUnknown, Refused } from "./errors.js";
 import type { Problem } from "./generated/types.js";
 import type { RequestOptions } from "./options.js";
+import type { BulkResult } from "./results.js";
 import { ID_OF_ROW } from "./shapes.js";
 import type { Transport } from "./transport.js";
-
-/** Each row is either done or refused. Both lists keep the order of the rows. */
-export interface BulkResult<Done, Refusal> {
-  done: Done[];
-  refused: Refusal[];
-}
 
 /** A bulk call has failed after some of its requests were answered. `cause` is the error of the next request. */
 // biome-ignore lint/suspicious/noExplicitAny: a `catch` cannot know the rows' type, and must be able to send them again.

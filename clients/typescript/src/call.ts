@@ -4,6 +4,7 @@ import { endsDoubt, type Failure, interpret, type Success } from "./answers.js";
 import { type Query, queryString, toJson } from "./encoding.js";
 import { OutcomeUnknown, Unavailable } from "./errors.js";
 import { diagnose, isNetworkFailure, mayResendUnseen } from "./hosts.js";
+import { warn } from "./log.js";
 import type { Settings } from "./options.js";
 import { DELAY_MAX_MS, onAbort, pause } from "./waiting.js";
 
@@ -20,6 +21,8 @@ export interface Addresses {
   current: number;
   /** The indexes of those that have echoed a key, and so are known to pass keys on. */
   readonly echoing: Set<number>;
+  /** The mismatch that was logged last. A gateway gives the same answer to every attempt of every call. */
+  loggedMismatch?: string;
 }
 
 export type Attempt = (Success | Failure) & { address: number };
@@ -57,13 +60,13 @@ export class Call {
   /** `first` is an attempt that was made for this call as a row of a merged request. */
   async send(first?: Attempt): Promise<object> {
     const { addresses } = this;
-    const { signal } = this.options;
+    const { signal, isTrusted } = this.options;
     let isInDoubt = false;
     let result = first ?? (await this.attempt());
 
     for (let attempts = 1; !("value" in result); attempts++) {
       const { refusal, status, address, cause = refusal } = result;
-      if (refusal && (!isInDoubt || endsDoubt(refusal))) throw refusal;
+      if (refusal && (!isInDoubt || endsDoubt(refusal, isTrusted))) throw refusal;
       const isLostWrite = this.#isWrite && result.mayHaveArrived;
       isInDoubt ||= isLostWrite;
       const next = (address + 1) % addresses.urls.length;
@@ -98,18 +101,29 @@ export class Call {
   /** Sends the request once. Throws what `fetch` throws, unless that is a failure of the network. */
   async attempt(address = this.addresses.current): Promise<Attempt> {
     const result = await this.#exchange(address);
+    if ("value" in result) return { ...result, address };
+    if (result.mismatch) this.#logMismatch(result.mismatch);
     // The answer may be that to an unseen second copy, and then proves nothing about the first.
-    if (!("value" in result) && result.isTemporary && mayResendUnseen()) result.mayHaveArrived = true;
+    if (result.isTemporary && !this.options.isTrusted && mayResendUnseen()) result.mayHaveArrived = true;
     return { ...result, address };
+  }
+
+  /** A test runner's time limit would end the test before the call's error could name the mismatch. */
+  #logMismatch(mismatch: string): void {
+    if (mismatch === this.addresses.loggedMismatch) return;
+    this.addresses.loggedMismatch = mismatch;
+    const advice = "For stubs and recordings in tests, set the option trustAnswers, or KASSA_TRUST_ANSWERS=1.";
+    warn(`an answer to ${this.method} ${this.path} counts as lost, because ${mismatch}. ${advice}`);
   }
 
   async #exchange(address: number): Promise<Success | Failure> {
     const { urls, echoing } = this.addresses;
-    const { fetch = globalThis.fetch, signal, token } = this.options;
+    const { fetch = globalThis.fetch, signal, token, isTrusted } = this.options;
     signal?.throwIfAborted();
     // Behind a proxy, `Kassa-Page` tells kassa that a browser's write is not from another site.
     const headers = new Headers(this.#isWrite ? { "Content-Type": "application/json", "Kassa-Page": "1" } : {});
-    headers.set("Idempotency-Key", this.#getKey());
+    // A recording may match requests by their headers, and a read's key serves only to check the answer.
+    if (this.#isWrite || !isTrusted) headers.set("Idempotency-Key", this.#getKey());
     if (token) headers.set("Authorization", `Bearer ${token}`);
 
     const controller = new AbortController();
@@ -132,7 +146,7 @@ export class Call {
       const isAbort = (cause as Error | undefined)?.name === "AbortError";
       // A wrapper of `fetch` with a time limit of its own aborts the request.
       const isTimeout = controller.signal.aborted || (isAbort && this.options.fetch);
-      if (!(response || isTimeout || isNetworkFailure(cause))) {
+      if (!(response || isTimeout || isNetworkFailure(cause, isTrusted))) {
         // The host has stopped the request, as a browser does when its user leaves the page.
         if (!(this.#isWrite && isAbort)) throw cause;
         return { reason: String(cause), isTemporary: false, mayHaveArrived: true, cause };
@@ -147,7 +161,8 @@ export class Call {
     // A wrapper of `fetch` may have set a key of its own.
     const key = headers.get("Idempotency-Key") ?? "";
     if (response.headers.get("Idempotency-Key") === key) echoing.add(address);
-    return interpret(this, { key, isEchoExpected: echoing.has(address) }, response, text);
+    const expected = { key, isEchoExpected: echoing.has(address), hasSeenEcho: echoing.size > 0, isTrusted };
+    return interpret(this, expected, response, text);
   }
 
   /** A merged call seldom needs a key of its own. */

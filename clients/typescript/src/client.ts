@@ -2,8 +2,8 @@ import { brand } from "./brand.js";
 import { FeedGap } from "./errors.js";
 import { Operations } from "./generated/operations.js";
 import type { Event, ListEventsQuery } from "./generated/types.js";
-import type { Page } from "./lists.js";
 import { type ClientOptions, type FollowOptions, optionsOf, queryOf, settingsOf } from "./options.js";
+import type { Page } from "./results.js";
 import { pause } from "./waiting.js";
 
 const FORKED = "kassa.history.forked";

@@ -1,4 +1,15 @@
-// What the `fetch` of Node, of browsers and of other hosts does and throws.
+// What Node, browsers and other hosts have, and what their `fetch` does and throws.
+
+/** An environment variable, if the host has those and lets the program read this one. */
+export function readVariable(variable: string): string | undefined {
+  const host = globalThis as {
+    process?: { env?: Record<string, string | undefined> };
+    Deno?: { permissions?: { querySync?(permission: object): { state: string } } };
+  };
+  // Deno would ask its user, or throw.
+  const permission = host.Deno?.permissions?.querySync?.({ name: "env", variable });
+  return permission && permission.state !== "granted" ? undefined : host.process?.env?.[variable];
+}
 
 /** A host may send a request again when a reused connection breaks, as Chromium and Bun do. Node is known not to. */
 export function mayResendUnseen(): boolean {
@@ -18,14 +29,21 @@ interface Thrown {
 /** How Node, browsers, Bun, Deno, workerd and node-fetch word a failure of the network, or a time limit. */
 const NETWORK = /fetch ?(failed|error)|failed to fetch|load failed|sending request|network|connect|socket|timed? ?out/i;
 const SYSTEM_CODE = /\b(ECONN|EHOST|ENET|EPIPE|ENOTFOUND|EAI_|ETIMEDOUT|UND_ERR|FailedToOpenSocket|Malformed_HTTP)/;
+/** All that workerd says about some broken connections and malformed answers. */
+const OF_WORKERD = /^internal error\b/;
 /** The message of a bug in a wrapper of `fetch` may quote any name. */
 const BUG = /is not (a|an|defined)\b|cannot (read|set) propert|can't access/i;
 
-/** Whether `fetch` has thrown because of the network, and not for a reason of the program or its framework. */
-export function isNetworkFailure(thrown: unknown): boolean {
+/**
+ * Whether `fetch` has thrown because of the network, and not for a reason of the program or its framework. A trusted stub
+ * may word the failure as it likes.
+ */
+export function isNetworkFailure(thrown: unknown, isTrusted: boolean): boolean {
   const error: Thrown = Object(thrown);
   // Next.js steers its rendering with errors that have a `digest`.
-  if ("digest" in error || BUG.test(`${error.message}`)) return false;
+  if ("digest" in error) return false;
+  if (isTrusted || OF_WORKERD.test(`${error.message}`)) return true;
+  if (BUG.test(`${error.message}`)) return false;
   // A message may quote the URL, with any word in its ids.
   const text = `${error.name} ${error.code} ${error.cause?.code} ${error.message}`.replace(/https?:\S+/g, "");
   return NETWORK.test(text) || SYSTEM_CODE.test(text);

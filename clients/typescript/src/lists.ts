@@ -3,18 +3,10 @@
 import { batchesOfIds } from "./batches.js";
 import type { Query } from "./encoding.js";
 import { optionsOf, queryOf, type RequestOptions } from "./options.js";
+import type { Page } from "./results.js";
 import type { Transport } from "./transport.js";
 
 const LIMIT_DEFAULT = 100;
-
-export interface Page<T> {
-  data: T[];
-  /** Where the next page begins. */
-  cursor: string | null;
-  has_more: boolean;
-  /** Whether older elements are missing, because they are trimmed or not yet indexed. */
-  truncated: boolean;
-}
 
 type ListQuery = Query & { cursor?: string | null; limit?: number | null };
 

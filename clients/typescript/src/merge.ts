@@ -2,16 +2,21 @@
 //
 // A merged request gets one attempt. If that fails, each call goes on by itself, so that one bad row or one shard without a
 // leader holds up no other call for long.
+//
+// A wrapper of `fetch` may read its caller's context, as from `AsyncLocalStorage`. So every request leaves from a caller:
+// each call awaits its next step, and takes that step itself. The first call of a merged request sends that request.
 
 import type { Success } from "./answers.js";
 import { batchesOfIds, batchesOfRows, type Row, rowOf } from "./batches.js";
-import type { BulkResult } from "./bulk.js";
-import { Call } from "./call.js";
+import { type Attempt, Call } from "./call.js";
 import type { Query } from "./encoding.js";
 import { Refused } from "./errors.js";
 import type { Item, Order, Problem, RefusedPurchase } from "./generated/types.js";
-import type { Page } from "./lists.js";
-import { decode, ID_OF_ROW } from "./shapes.js";
+import { warn } from "./log.js";
+import type { ClientOptions } from "./options.js";
+import type { BulkResult, Page } from "./results.js";
+import { decode, ID_OF_ROW, mismatchOfResult } from "./shapes.js";
+import { afterThisTurn } from "./turns.js";
 
 const PURCHASE = /^\/v1\/customers\/([^/?]+)\/orders\/([^/?]+)$/;
 const LOOKUP = /^\/v1\/items\/([^/?]+)$/;
@@ -20,24 +25,45 @@ const ID_BYTES_MAX = 128;
 const NAME_BYTES_MAX = 4 * ID_BYTES_MAX + 32;
 /** A control character, or `.` or `..` between slashes. */
 const NOT_IN_ID = /\p{Cc}|(^|\/)\.\.?(\/|$)/u;
+/** A getter among the client's options may give each caller its own value of these. */
+const GETTABLE_OPTIONS = ["token", "fetch", "signal"] as const;
+
+/** What a call does once its wait is over. */
+type Step = () => object | Promise<object>;
 
 interface Waiter {
   call: Call;
-  resolve(value: object | Promise<object>): void;
-  reject(error: unknown): void;
+  resume(step: Step): void;
 }
 
 type Purchase = Waiter & Row & { orderId: string };
 type Lookup = Waiter & { sku: string };
 
+/** The calls of one turn that may share requests. */
+interface Group {
+  first: Call;
+  purchases: Purchase[];
+  lookups: Lookup[];
+}
+
 export class Merger {
-  readonly #purchases: Purchase[] = [];
-  readonly #lookups: Lookup[] = [];
+  /** By the result of `mergeBy`. */
+  readonly #groups = new Map<unknown, Group>();
+  readonly #mergeBy: () => unknown;
+
+  constructor({ fetch, mergeBy }: ClientOptions) {
+    if (mergeBy && typeof mergeBy !== "function") throw new TypeError("mergeBy must be a function");
+    this.#mergeBy = mergeBy || (() => null);
+    if (fetch && fetch !== globalThis.fetch && !mergeBy) {
+      const risk = "with merge, your fetch sends the calls of several callers in the context of the first";
+      warn(`${risk}. Set mergeBy to a function that returns what fetch takes from there, such as a token, or null.`);
+    }
+  }
 
   /** Returns the call's result, or nothing if the call must go by itself. */
   add(call: Call): Promise<object> | undefined {
     const [sku] = call.method === "GET" ? idsIn(call.target, LOOKUP) : [];
-    if (sku) return this.#wait(call, (waiter) => this.#lookups.push({ ...waiter, sku }));
+    if (sku) return this.#wait(call, ({ lookups }, waiter) => lookups.push({ ...waiter, sku }));
 
     const [customer, id] = call.method === "PUT" ? idsIn(call.target, PURCHASE) : [];
     if (!id || !call.body?.startsWith('{"')) return undefined;
@@ -45,34 +71,39 @@ export class Merger {
     // kassa refuses these fields in a single purchase. In a row, they would name another order.
     if ("customer" in fields || "id" in fields) return undefined;
     const row = { fields: { customer, id, ...fields }, bytes: bytes + NAME_BYTES_MAX };
-    return this.#wait(call, (waiter) => this.#purchases.push({ ...waiter, ...row, orderId: idOfOrder(row.fields) }));
+    const orderId = idOfOrder(row.fields);
+    return this.#wait(call, ({ purchases }, waiter) => purchases.push({ ...waiter, ...row, orderId }));
   }
 
-  #wait(call: Call, enqueue: (waiter: Waiter) => void): Promise<object> {
-    if (this.#purchases.length + this.#lookups.length === 0) afterThisTurn(() => this.#flush());
-    return new Promise((resolve, reject) => enqueue({ call, resolve, reject }));
+  async #wait(call: Call, enqueue: (group: Group, waiter: Waiter) => void): Promise<object> {
+    const key = this.#mergeBy();
+    const group = this.#groups.get(key) ?? { first: call, purchases: [], lookups: [] };
+    if (GETTABLE_OPTIONS.some((name) => call.options[name] !== group.first.options[name])) return call.send();
+    this.#groups.set(key, group);
+    const step = new Promise<Step>((resume) => enqueue(group, { call, resume }));
+    // Every call asks for the end of the turn, so that none depends on an earlier call's task, which a host may drop.
+    afterThisTurn(() => {
+      if (this.#groups.get(key) !== group) return;
+      this.#groups.delete(key);
+      flush(group);
+    });
+    return (await step)();
   }
+}
 
-  #flush(): void {
-    const [purchases, lookups] = [this.#purchases.splice(0), this.#lookups.splice(0)];
-    // kassa refuses a whole request that has an order twice.
-    const firstOf = new Map([...purchases].reverse().map((purchase) => [purchase.orderId, purchase]));
-    const isFirst = (purchase: Purchase) => firstOf.get(purchase.orderId) === purchase;
-    for (const batch of batchesOfRows(purchases.filter(isFirst))) {
-      const body = { orders: batch.map(({ fields }) => fields) };
-      sendMerged(batch, "POST", "/v1/orders", { body }, settlePurchases);
-    }
-    for (const { call, resolve } of purchases.filter((purchase) => !isFirst(purchase))) resolve(call.send());
-    for (const id of batchesOfIds(lookups.map(({ sku }) => sku))) {
-      const skus = new Set(id);
-      sendMerged(
-        lookups.filter(({ sku }) => skus.has(sku)),
-        "GET",
-        "/v1/items",
-        { query: { id } },
-        settleLookups,
-      );
-    }
+function flush({ purchases, lookups }: Group): void {
+  // kassa refuses a whole request that has an order twice.
+  const firstOf = new Map([...purchases].reverse().map((purchase) => [purchase.orderId, purchase]));
+  const isFirst = (purchase: Purchase) => firstOf.get(purchase.orderId) === purchase;
+  for (const batch of batchesOfRows(purchases.filter(isFirst))) {
+    const body = { orders: batch.map(({ fields }) => fields) };
+    sendMerged(batch, { method: "POST", path: "/v1/orders", body }, splitPurchases);
+  }
+  for (const { call, resume } of purchases.filter((purchase) => !isFirst(purchase))) resume(() => call.send());
+  for (const id of batchesOfIds(lookups.map(({ sku }) => sku))) {
+    const skus = new Set(id);
+    const batch = lookups.filter(({ sku }) => skus.has(sku));
+    sendMerged(batch, { method: "GET", path: "/v1/items", query: { id } }, splitLookups);
   }
 }
 
@@ -87,33 +118,47 @@ function idsIn(target: string, pattern: RegExp): string[] {
   return encoded.every(isValid) ? encoded.map(decode) : [];
 }
 
-async function sendMerged<W extends Waiter>(
-  waiters: W[],
-  method: string,
-  path: string,
-  input: { query?: Query; body?: object },
-  settle: (waiters: W[], answer: Success) => void,
-): Promise<void> {
-  const { call, resolve } = waiters[0]!;
-  if (waiters.length === 1) return resolve(call.send());
-  try {
-    const result = await new Call(call.addresses, call.options, method, path, input).attempt();
-    if ("value" in result) return settle(waiters, result);
-    // A refusal of the whole request may be due to one row, or to the request's size. No row has had its attempt then.
-    const isAttempt = result.isTemporary || result.mayHaveArrived;
-    for (const { call, resolve } of waiters) resolve(call.send(isAttempt ? result : undefined));
-  } catch (error) {
-    for (const { reject } of waiters) reject(error);
-  }
+interface MergedRequest {
+  method: string;
+  path: string;
+  query?: Query;
+  body?: object;
 }
 
+/** Gives each waiter its step, in the waiters' order. */
+type Split<W> = (waiters: W[], answer: Success) => Step[];
+
+function sendMerged<W extends Waiter>(waiters: W[], request: MergedRequest, split: Split<W>): void {
+  const { call, resume } = waiters[0]!;
+  resume(async () => {
+    if (waiters.length === 1) return call.send();
+    const steps = await attemptMerged(waiters, request, split).catch((error) => waiters.map(() => failWith(error)));
+    for (let n = 1; n < waiters.length; n++) waiters[n]!.resume(steps[n]!);
+    return steps[0]!();
+  });
+}
+
+async function attemptMerged<W extends Waiter>(waiters: W[], request: MergedRequest, split: Split<W>): Promise<Step[]> {
+  const { addresses, options } = waiters[0]!.call;
+  const merged = new Call(addresses, options, request.method, request.path, request);
+  const result = await merged.attempt();
+  const singly = (first?: Attempt) => waiters.map((waiter) => () => waiter.call.send(first));
+  // A refusal of the whole request may be due to one row, or to the request's size. No row has had its attempt then.
+  if (!("value" in result)) return singly(result.isTemporary || result.mayHaveArrived ? result : undefined);
+  // A trusted stub may know only single requests.
+  if (options.isTrusted && mismatchOfResult(merged, { ...result.value }, false)) return singly();
+  return split(waiters, result);
+}
+
+const failWith = (error: unknown) => () => Promise.reject(error);
 const idOfOrder = ID_OF_ROW["/v1/orders"]!;
 
-function settlePurchases(purchases: Purchase[], { value, requestId }: Success): void {
+function splitPurchases(purchases: Purchase[], { value, requestId }: Success): Step[] {
   const { done, refused } = value as BulkResult<Order, RefusedPurchase>;
-  const byId = new Map(purchases.map((purchase) => [purchase.orderId, purchase]));
-  for (const order of done) byId.get(idOfOrder(order))!.resolve(order);
-  for (const row of refused) byId.get(idOfOrder(row))!.reject(new Refused(withoutRow(row.problem), requestId));
+  const steps = new Map<string, Step>();
+  for (const order of done) steps.set(idOfOrder(order), () => order);
+  for (const row of refused) steps.set(idOfOrder(row), failWith(new Refused(withoutRow(row.problem), requestId)));
+  return purchases.map(({ orderId }) => steps.get(orderId)!);
 }
 
 /** Makes a pointer such as `/orders/3/discount` point into the caller's own body. */
@@ -122,16 +167,17 @@ function withoutRow(problem: Problem): Problem {
   return problem.pointer ? { ...problem, pointer: cut(problem.pointer), detail: cut(problem.detail) } : problem;
 }
 
-function settleLookups(lookups: Lookup[], { value, requestId }: Success): void {
+function splitLookups(lookups: Lookup[], { value, requestId }: Success): Step[] {
   const items = new Map((value as Page<Item>).data.map((item) => [item.sku, item]));
   const answered = new Set<string>();
-  for (const { sku, resolve, reject } of lookups) {
+  return lookups.map(({ sku }) => {
     const item = items.get(sku);
-    if (!item) reject(new Refused(itemNotFound(sku), requestId));
+    if (!item) return failWith(new Refused(itemNotFound(sku), requestId));
     // Each caller may change its item.
-    else resolve(answered.has(sku) ? JSON.parse(JSON.stringify(item)) : item);
+    const own: Item = answered.has(sku) ? JSON.parse(JSON.stringify(item)) : item;
     answered.add(sku);
-  }
+    return () => own;
+  });
 }
 
 /** What kassa answers to a single lookup. */
@@ -143,18 +189,3 @@ const itemNotFound = (sku: string): Problem => ({
   code: "item_not_found",
   item_id: sku,
 });
-
-/** A microtask would come too early for the calls that a server makes for its other connections in this turn. */
-function afterThisTurn(task: () => void): void {
-  const host = globalThis as { setImmediate?: (task: () => void) => void };
-  if (host.setImmediate) {
-    host.setImmediate(task);
-  } else {
-    const { port1, port2 } = new MessageChannel();
-    port1.onmessage = () => {
-      port1.close();
-      task();
-    };
-    port2.postMessage(0);
-  }
-}

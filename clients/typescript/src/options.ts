@@ -4,6 +4,7 @@
 // `token`. Only the declared options are read from those.
 
 import { plain, type Query, tagOf } from "./encoding.js";
+import { readVariable } from "./hosts.js";
 
 /** What a client takes for all its calls, and a call for itself. */
 interface SharedOptions {
@@ -26,6 +27,16 @@ export interface ClientOptions extends SharedOptions {
    * call still gets its own answer. A call with options of its own is not merged.
    */
   merge?: boolean;
+  /**
+   * Runs in the context of each call that `merge` could merge. Only calls with equal results (`===`) share a request, which
+   * `fetch` sends in the context of the first of them. Return whatever your `fetch` takes from there, such as a token.
+   */
+  mergeBy?: () => unknown;
+  /**
+   * For tests with stubs or recordings: takes any answer for kassa's, without a look at its key and ids. The default is
+   * whether the variable `KASSA_TRUST_ANSWERS` is `1` or `true`.
+   */
+  trustAnswers?: boolean;
 }
 
 export interface RequestOptions extends SharedOptions {
@@ -41,7 +52,7 @@ export interface FollowOptions extends Omit<RequestOptions, "idempotencyKey"> {
 }
 
 /** A call's options, together with those of its client. */
-export type Settings = RequestOptions & FollowOptions & Pick<ClientOptions, "token" | "fetch">;
+export type Settings = RequestOptions & FollowOptions & Pick<ClientOptions, "token" | "fetch"> & { isTrusted: boolean };
 
 type Fields = Record<string | symbol, unknown>;
 
@@ -77,7 +88,9 @@ export function settingsOf(client: ClientOptions & FollowOptions, own: RequestOp
   const { retryMs, timeoutMs, pollMs, allowGap } = client;
   const { token = client.token, fetch = client.fetch } = ((own as Fields)[REPLACED] ?? {}) as Settings;
   const signal = eitherOf(tagOf(client.signal) === "AbortSignal" ? client.signal : undefined, own.signal);
-  return { retryMs, timeoutMs, pollMs, allowGap, ...own, token, fetch, signal };
+  // A test may set the variable after the shop's module has made its client.
+  const isTrusted = /^(1|true)$/.test(String(client.trustAnswers ?? readVariable("KASSA_TRUST_ANSWERS")));
+  return { retryMs, timeoutMs, pollMs, allowGap, ...own, token, fetch, signal, isTrusted };
 }
 
 const eitherOf = (first?: AbortSignal, second?: AbortSignal) =>

@@ -2,6 +2,7 @@
 // later releases pass, and so do the thin stubs of a shop's tests.
 
 import type { Problem } from "./generated/types.js";
+import { flawOfStub, type RecordName } from "./stubs.js";
 
 /** A request as it was sent. `target` is its path and its query. */
 export interface Question {
@@ -12,6 +13,8 @@ export interface Question {
 
 type Fields = Record<string, unknown>;
 
+const NO_DATA = '"data" is no list of objects';
+
 /** What identifies a row of a bulk request, and the row's result, by the request's path. */
 export const ID_OF_ROW: Record<string, (row: { sku?: unknown; customer?: unknown; id?: unknown }) => string> = {
   "/v1/items": (row) => `${row?.sku}`,
@@ -19,48 +22,68 @@ export const ID_OF_ROW: Record<string, (row: { sku?: unknown; customer?: unknown
   "/v1/orders": (row) => `${row?.customer}\n${row?.id}`,
 };
 
-export function fitsResult({ method, target, body }: Question, value: Fields): boolean {
-  const { path, query, segments } = parse(target);
+/** Says why `value` is not the result of the request, or nothing if it is. A stub may lack even the id. */
+export function mismatchOfResult(question: Question, value: Fields, mayBeStub: boolean): string | undefined {
+  const { path, query, segments } = parse(question.target);
   const [version, collection, account, part, id] = segments;
-  if (version !== "v1") return true;
-  if (path === "/v1/reports/sales") return isList(value.data);
-  if (path === "/v1/events") return isPage(value);
+  if (version !== "v1") return undefined;
+  if (path === "/v1/reports/sales") return isList(value.data) ? undefined : NO_DATA;
+  if (path === "/v1/events") return mismatchOfPage(value);
 
   const idOf = ID_OF_ROW[path];
-  if (idOf && method === "POST") return fitsRows(Object.values(JSON.parse(body ?? "{}"))[0], value, idOf);
+  if (idOf && question.method === "POST")
+    return mismatchOfRows(Object.values(JSON.parse(question.body ?? "{}"))[0], value, idOf);
   // In a search for orders, `id` lacks the customer.
   const ids = new Set(path === "/v1/orders" ? [] : query.getAll("id"));
-  if (idOf) return isPage(value, (element) => ids.size === 0 || ids.has(idOf(element)));
+  if (idOf) return mismatchOfPage(value, (element) => ids.size === 0 || ids.has(idOf(element)));
 
-  if (collection === "orders") return value.ref === account;
-  if (collection !== "items" && collection !== "customers") return true;
-  const isOfCustomer = ({ customer = account }: Fields) => customer === account;
+  const ofRecord = (record: RecordName, ids: Fields) => mismatchOfRecord(record, ids, value, mayBeStub);
+  if (collection === "orders") return ofRecord("Order", { ref: account });
+  if (collection !== "items" && collection !== "customers") return undefined;
   switch (part) {
     case undefined:
-      return (collection === "items" ? value.sku : value.id) === account;
+      return collection === "items" ? ofRecord("Item", { sku: account }) : ofRecord("Customer", { id: account });
     case "entries":
-      return isPage(value);
+      return mismatchOfPage(value);
     case "orders":
-      return id === undefined ? isPage(value, isOfCustomer) : value.id === id && isOfCustomer(value);
+      if (id === undefined) return mismatchOfPage(value, ({ customer = account }) => customer === account);
+      return ofRecord("Order", { id, customer: account });
     case "adjustments":
-      return value.adjustment === id && (!value.account || ownerOf(value.account as Fields) === account);
+      if (value.adjustment !== id) return notAsked("adjustment");
+      return !value.account || ownerOf(value.account as Fields) === account ? undefined : notAsked("account");
     default:
-      return true;
+      return undefined;
   }
 }
 
-function fitsRows(rows: unknown, { done, refused }: Fields, idOf: (row: Fields) => string): boolean {
-  if (!isList(rows) || !isList(done) || !isList(refused)) return false;
-  const idsOf = (rows: Fields[]) => JSON.stringify(rows.map(idOf).sort());
-  return idsOf(rows) === idsOf([...done, ...refused.filter(({ problem }) => problem)]);
+export const notAsked = (field: string) => `"${field}" is not that of the request`;
+
+/** Only the first of the `ids` is required. */
+function mismatchOfRecord(record: RecordName, ids: Fields, value: Fields, mayBeStub: boolean): string | undefined {
+  const names = Object.keys(ids);
+  const wrong = names.find((name) => name in value && value[name] !== ids[name]);
+  if (wrong) return notAsked(wrong);
+  if (names[0]! in value) return undefined;
+  const missing = `"${names[0]}" is missing`;
+  if (!mayBeStub) return missing;
+  const flaw = flawOfStub(record, value);
+  return flaw && `${missing}, and ${flaw}`;
 }
 
-function isPage({ data, cursor, has_more }: Fields, fits = (_: Fields) => true): boolean {
-  if (!isList(data) || !data.every(fits)) return false;
+function mismatchOfRows(rows: unknown, { done, refused }: Fields, idOf: (row: Fields) => string): string | undefined {
+  const mismatch = '"done" and "refused" are not the rows of the request';
+  if (!isList(rows) || !isList(done) || !isList(refused)) return mismatch;
+  const idsOf = (rows: Fields[]) => JSON.stringify(rows.map(idOf).sort());
+  return idsOf(rows) === idsOf([...done, ...refused.filter(({ problem }) => problem)]) ? undefined : mismatch;
+}
+
+function mismatchOfPage({ data, cursor, has_more }: Fields, isAsked = (_: Fields) => true): string | undefined {
+  if (!isList(data)) return NO_DATA;
+  if (!data.every(isAsked)) return '"data" has an element that the request does not ask for';
   // Without a cursor, the next page would be the first one again.
-  if (has_more) return typeof cursor === "string";
+  if (has_more) return typeof cursor === "string" ? undefined : '"cursor" is missing';
   // A stub may send only `data`, but a gateway's bare `{"data": []}` must not pass for the end of a list.
-  return has_more === false || cursor !== undefined || data.length > 0;
+  return has_more === false || cursor !== undefined || data.length > 0 ? undefined : '"has_more" is missing';
 }
 
 /** A problem about an item must be about one that the request names, if the request names its items. */

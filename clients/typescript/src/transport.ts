@@ -17,7 +17,7 @@ export class Transport {
     checkToken(options.token);
     this.#options = options;
     // The text "false" from an environment variable must not turn merging on.
-    this.#merger = String(options.merge) === "true" ? new Merger() : undefined;
+    this.#merger = String(options.merge) === "true" ? new Merger(options) : undefined;
   }
 
   /** Sends any request of `/v1`, with the same repeats and errors as the named methods. Ids in `path` must be encoded. */

@@ -10,9 +10,10 @@ from urllib.parse import urlencode
 
 import httpx
 
-from ._answers import VALID_KEY, Json, Question, echoed_key, parse_object, sent_key
+from ._answers import VALID_KEY, Json, Question, echoed_key, not_asked, parse_object, sent_key
 from ._codec import decode, to_bytes
 from ._errors import CursorExpired, OutcomeUnknown, Refused, Unavailable
+from ._log import warn
 from ._settings import Settings
 from .types import Problem
 
@@ -24,7 +25,8 @@ TEMPORARY_STATUSES = (408, 429, 500, 502, 503, 504)
 # A gateway gives these instead of passing a request on: redirects, and refusals of the address, token, size or rate.
 TURNED_AWAY_STATUSES = frozenset(range(300, 432)) - {408, 409}
 # These refusals come before kassa looks at the books, so they say nothing about an earlier attempt.
-EARLY_STATUSES = (401, 403, 405, 413, 414, 431, 501)
+TOKEN_STATUSES = (401, 403)
+EARLY_STATUSES = (*TOKEN_STATUSES, 405, 413, 414, 431, 501)
 EARLY_CODES = ("no_such_path", "bad_request", "upgrade_needed")
 # httpx lets the errors of an async TLS connection through as they are. A closed client raises RuntimeError.
 REQUEST_ERRORS = (httpx.RequestError, ssl.SSLError, RuntimeError)
@@ -32,6 +34,8 @@ NOT_CONNECTED = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, ht
 NOT_OF_THE_NETWORK = (httpx.LocalProtocolError, httpx.UnsupportedProtocol, RuntimeError)
 # What the versions of OpenSSL make of an answer in plain HTTP.
 NOT_TLS_REASONS = ("WRONG_VERSION_NUMBER", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE")
+CROSSED = "belongs to another request"
+FOREIGN = "is not from kassa, or not for this request"
 
 
 @dataclass(frozen=True)
@@ -51,6 +55,7 @@ class Call:
     def __init__(self, settings: Settings, question: Question, key: str | None = None) -> None:
         self.settings, self.question = settings, question
         self.key = checked_key(key)
+        self.is_trusted = settings.trusts_answers()
         self.content = None if question.body is None else to_bytes(question.body)
         self.index = settings.current
         self.start_monotonic, self.start_wall = time.monotonic(), time.time()
@@ -69,8 +74,10 @@ class Call:
 
     def build_request(self, http: httpx.Client | httpx.AsyncClient) -> httpx.Request:
         method, path, query = self.question.method, self.question.path, self.question.query
-        # A read needs no key to be repeated, but the echo of the key shows which request an answer belongs to.
-        headers = {**self.settings.headers, "Idempotency-Key": self.key}
+        headers = dict(self.settings.headers)
+        # A read's key serves only to check the answer, and a recording may match requests by their headers.
+        if method != "GET" or not self.is_trusted:
+            headers["Idempotency-Key"] = self.key
         if method != "GET":
             headers["Content-Type"] = "application/json"
         url = self.settings.urls[self.index] + path
@@ -84,7 +91,7 @@ class Call:
 
     def is_crossed(self, response: httpx.Response) -> bool:
         """Whether kassa has given this answer to another request."""
-        return self._echoed_key(response) not in (sent_key(response), None)
+        return not self.is_trusted and self._echoed_key(response) not in (sent_key(response, self.key), None)
 
     def judge_error(self, error: Exception) -> Failure:
         """Judges an attempt that got no answer. The host's own error is raised, unless it would hide a doubt."""
@@ -99,20 +106,25 @@ class Call:
         """Returns the result or a failure, or raises a refusal."""
         status, body = response.status_code, parse_object(response)
         if self.is_crossed(response):
-            return _crossed(response)
-        if echo := self._echoed_key(response):
+            return self._foreign(response, CROSSED, not_asked("Idempotency-Key"))
+        echo = None if self.is_trusted else self._echoed_key(response)
+        if echo:
             self.settings.echoing.add(self.index)
-        if status == 200 and body is not None and self.question.fits_result(body):
-            return body
+        if status == 200 and body is not None:
+            may_be_stub = not self.settings.echoing
+            mismatch = None if self.is_trusted else self.question.mismatch_of_result(body, may_be_stub)
+            return self._foreign(response, FOREIGN, mismatch) if mismatch else body
         is_temporary = response.is_success or status in TEMPORARY_STATUSES
         if status < 400 or body is None or not str(body.get("type")).startswith("urn:kassa:problem:"):
-            reason = f"the answer with status {status} is not from kassa, or not for this request"
-            return Failure(reason, status not in TURNED_AWAY_STATUSES, is_temporary, response)
-        if not echo and not self.question.fits_problem(body):
-            return _crossed(response)
+            is_turned_away = 300 <= status < 500 if self.is_trusted else status in TURNED_AWAY_STATUSES
+            return Failure(f"the answer with status {status} {FOREIGN}", not is_turned_away, is_temporary, response)
+        if not (echo or self.is_trusted or self.question.fits_problem(body)):
+            return self._foreign(response, CROSSED, not_asked("item_id"))
         problem = decode(Problem, body)
         may_have_arrived = status >= 500 and status not in (501, 503)
         is_early = status in EARLY_STATUSES or problem.code in EARLY_CODES
+        if self.is_trusted:
+            is_early = status in TOKEN_STATUSES
         if may_have_arrived or is_temporary or (self.is_in_doubt and is_early):
             return Failure(problem.detail, may_have_arrived, is_temporary, response)
         refusal = CursorExpired if problem.code == "cursor_expired" else Refused
@@ -141,7 +153,17 @@ class Call:
             self.wait = IN_DOUBT_WAIT_SECONDS if is_lost_write else 0
 
     def _echoed_key(self, response: httpx.Response) -> str | None:
-        return echoed_key(response, is_key_expected=self.index in self.settings.echoing)
+        return echoed_key(response, sent_key(response, self.key), is_key_expected=self.index in self.settings.echoing)
+
+    def _foreign(self, response: httpx.Response, verdict: str, mismatch: str) -> Failure:
+        """Logs at once, because a test runner's time limit would end the test before the call's error."""
+        if mismatch != self.settings.logged_mismatch:
+            self.settings.logged_mismatch = mismatch
+            call = f"{self.question.method} {self.question.path}"
+            advice = "For stubs and recordings in tests, set the option trust_answers, or KASSA_TRUST_ANSWERS=1."
+            warn(f"an answer to {call} counts as lost, because {mismatch}. {advice}")
+        reason = f"the answer with status {response.status_code} {verdict}: {mismatch}"
+        return Failure(reason, may_have_arrived=True, is_temporary=True, response=response)
 
     def _seconds_left(self) -> float:
         # The monotonic clock stops while the system is suspended, and the wall clock can be set back.
@@ -169,11 +191,6 @@ def _tls_mismatch(error: Exception) -> object:
     origin = getattr(origin, "__cause__", None) or origin
     is_untrusted = isinstance(origin, ssl.SSLCertVerificationError)
     return origin if is_untrusted or getattr(origin, "reason", None) in NOT_TLS_REASONS else None
-
-
-def _crossed(response: httpx.Response) -> Failure:
-    reason = f"the answer with status {response.status_code} belongs to another request"
-    return Failure(reason, may_have_arrived=True, is_temporary=True, response=response)
 
 
 def _retry_after(response: httpx.Response) -> float:

@@ -4,6 +4,7 @@ import asyncio
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
+from contextvars import Context
 from dataclasses import dataclass
 
 import httpx
@@ -25,6 +26,8 @@ class Waiter:
     call: Call
     ids: Ids
     future: "asyncio.Future[Outcome]"
+    # The caller's context, which a hook of the caller's httpx client may read.
+    context: Context
 
 
 class MergedCall(Call, ABC):

@@ -1,6 +1,7 @@
 """Checks a client's options."""
 
 import math
+import os
 import re
 from collections.abc import Sequence
 from types import EllipsisType
@@ -17,8 +18,18 @@ TIMEOUT_OF_HTTPX = httpx.Timeout(5)
 class Settings:
     """A client's checked options, and what the client has learnt about its addresses."""
 
+    # These defaults also serve a client that an earlier release has pickled.
+    trust_answers: bool | None = None
+    # The mismatch that was logged last. A gateway gives the same answer to every attempt of every call.
+    logged_mismatch: str | None = None
+
     def __init__(
-        self, url: str | Sequence[str], token: str | None, retry_seconds: float, timeout: httpx.Timeout
+        self,
+        url: str | Sequence[str],
+        token: str | None,
+        retry_seconds: float,
+        timeout: httpx.Timeout,
+        trust_answers: bool | None,
     ) -> None:
         urls = list(url) if hasattr(url, "__iter__") and not isinstance(url, str) else [url]
         self.urls = [it.rstrip("/") if isinstance(it, str) else "" for it in urls]
@@ -29,11 +40,20 @@ class Settings:
         self.retry_seconds = seconds_of("retry_seconds", retry_seconds)
         if not 0 <= self.retry_seconds <= RETRY_MAX_SECONDS:
             raise ValueError(f"retry_seconds must be from 0 to {RETRY_MAX_SECONDS}")
+        if not isinstance(trust_answers, bool | None):
+            raise TypeError(f"trust_answers must be True, False or None, but is {trust_answers!r}")
+        self.trust_answers = trust_answers
         self.headers = {"Authorization": f"Bearer {token}"} if token else {}
         self.timeout = timeout
         self.current = 0
         # The indexes of the addresses that have echoed a key. A proxy before the others may drop the header.
         self.echoing: set[int] = set()
+
+    def trusts_answers(self) -> bool:
+        if self.trust_answers is not None:
+            return self.trust_answers
+        # A test may set the variable after the shop's module has made its client.
+        return os.environ.get("KASSA_TRUST_ANSWERS") in ("1", "true")
 
 
 def choose_timeout(timeout: object, http: httpx.Client | httpx.AsyncClient | None) -> httpx.Timeout:

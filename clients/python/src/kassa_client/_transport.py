@@ -1,7 +1,7 @@
 """Makes the attempts of a call, blocking or async."""
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from types import EllipsisType
 from typing import Any
 
@@ -14,6 +14,7 @@ from ._async_connections import AsyncPool, CallersAsyncClient
 from ._call import REQUEST_ERRORS, Call, Failure, origin_of
 from ._codec import encode_fields
 from ._connections import CallersClient, Pool
+from ._log import warn
 from ._merging import Merger
 from ._settings import Settings, choose_timeout
 
@@ -29,6 +30,7 @@ class Transport:
         retry_seconds: float = 30,
         timeout: float | EllipsisType = ...,
         http_client: httpx.Client | None = None,
+        trust_answers: bool | None = None,
     ) -> None:
         """Makes a client, which connects with its first call.
 
@@ -38,10 +40,12 @@ class Transport:
             retry_seconds: No attempt begins later than this after the call. 0 makes one attempt.
             timeout: The seconds of silence that end an attempt. The default is 15, unless `http_client` sets its own.
             http_client: For a private CA or a proxy, for example. Closing this client closes that one.
+            trust_answers: For tests with stubs or recordings: takes any answer for kassa's, without a look at its key
+                and ids. The default is whether the variable `KASSA_TRUST_ANSWERS` is `1` or `true`.
         """
         if isinstance(http_client, httpx.AsyncClient):
             raise TypeError("http_client must be an httpx.Client: an httpx.AsyncClient needs AsyncKassa")
-        self._settings = Settings(url, token, retry_seconds, choose_timeout(timeout, http_client))
+        self._settings = Settings(url, token, retry_seconds, choose_timeout(timeout, http_client), trust_answers)
         self._connections = CallersClient(http_client) if http_client else Pool(self._settings.urls)
 
     def request(
@@ -87,21 +91,34 @@ class AsyncTransport:
         retry_seconds: float = 30,
         timeout: float | EllipsisType = ...,
         http_client: httpx.AsyncClient | None = None,
+        trust_answers: bool | None = None,
         merge: bool = False,
+        merge_by: Callable[[], Hashable] | None = None,
     ) -> None:
-        """Takes the options of `Kassa`, and one more.
+        """Takes the options of `Kassa`, and two more.
 
         Args:
             merge: Sends the `place_order` calls of one turn of asyncio's event loop as bulk requests, and the
                 `get_item` calls as lists. Each call still gets its own answer, but a slow one delays the others.
+            merge_by: Runs in the context of each call that `merge` could merge. Only calls with equal results share a
+                request, which is sent in the context of the first of them. Return whatever your `http_client` takes
+                from there, such as a token.
         """
         if isinstance(http_client, httpx.Client):
             raise TypeError("http_client must be an httpx.AsyncClient: an httpx.Client needs Kassa")
         if not isinstance(merge, bool):
             raise TypeError(f"merge must be True or False, but is {merge!r}")
-        self._settings = Settings(url, token, retry_seconds, choose_timeout(timeout, http_client))
+        if not (merge_by is None or callable(merge_by)):
+            raise TypeError("merge_by must be a function")
+        self._settings = Settings(url, token, retry_seconds, choose_timeout(timeout, http_client), trust_answers)
         self._connections = CallersAsyncClient(http_client) if http_client else AsyncPool(self._settings.urls)
-        self._merger = Merger(self._connections) if merge else None
+        self._merger = Merger(self._connections, merge_by) if merge else None
+        if merge and http_client and not merge_by:
+            risk = "with merge, your http_client sends the calls of several callers in the context of the first"
+            advice = (
+                "Set merge_by to a function that returns what http_client takes from there, such as a token, or None."
+            )
+            warn(f"{risk}. {advice}")
 
     async def request(
         self, method: str, path: str, *, query: Fields = None, body: Fields = None, idempotency_key: str | None = None

@@ -1,10 +1,10 @@
 // Generated from the OpenAPI document by `clients/check.sh --generate KASSA`. Do not edit.
 
-import type { BulkResult } from "../bulk.js";
 import type { Kassa } from "../client.js";
 import type * as types from "../exact/types.js";
 import type { List } from "../lists.js";
 import type { RequestOptions } from "../options.js";
+import type { BulkResult } from "../results.js";
 
 export interface ExactOperations extends Kassa {
   /** List customers. */

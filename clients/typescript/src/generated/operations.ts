@@ -1,9 +1,10 @@
 // Generated from the OpenAPI document by `clients/check.sh --generate KASSA`. Do not edit.
 
-import { type BulkResult, sendRows } from "../bulk.js";
+import { sendRows } from "../bulk.js";
 import { path } from "../encoding.js";
 import { List } from "../lists.js";
 import { optionsOf, queryOf, type RequestOptions, writeOptions } from "../options.js";
+import type { BulkResult } from "../results.js";
 import { Transport } from "../transport.js";
 import type * as types from "./types.js";
 

@@ -1,0 +1,52 @@
+// Generated from the OpenAPI document by `clients/check.sh --generate KASSA`. Do not edit.
+
+export type Kind = "array" | "boolean" | "date-time" | "decimal" | "integer" | "map" | "null" | "string";
+
+/** The kinds of value that each field of these answers may have. */
+export const FIELDS: Record<"Customer" | "Item" | "Order", Record<string, Kind[]>> = {
+  Customer: { balance: ["decimal"], balances: ["map"], id: ["string"], version: ["integer"] },
+  Item: {
+    available: ["integer"],
+    committed: ["integer"],
+    for_sale: ["boolean"],
+    has_price: ["boolean"],
+    held: ["integer"],
+    locations: ["map"],
+    name: ["string", "null"],
+    on_hand: ["integer"],
+    price: ["decimal"],
+    prices: ["map"],
+    reserved: ["integer"],
+    sku: ["string"],
+    version: ["integer"],
+  },
+  Order: {
+    created_at: ["date-time"],
+    currency: ["string", "null"],
+    customer: ["string"],
+    discount: ["decimal"],
+    expires_at: ["date-time", "null"],
+    external_amount: ["decimal"],
+    fulfilment: ["string", "null"],
+    id: ["string"],
+    lines: ["array"],
+    metadata: ["map"],
+    paid_at: ["date-time", "null"],
+    payment: ["string", "null"],
+    ref: ["string"],
+    reference: ["string", "null"],
+    refunded: ["decimal"],
+    refunds: ["array"],
+    replaced_by: ["string", "null"],
+    replaces: ["string", "null"],
+    ship: ["boolean"],
+    shipments: ["array"],
+    state: ["string"],
+    tax: ["decimal"],
+    tax_included: ["boolean"],
+    total: ["decimal"],
+    version: ["integer"],
+    voided_shipments: ["array"],
+    wallet_amount: ["decimal"],
+  },
+};

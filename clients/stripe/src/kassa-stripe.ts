@@ -24,7 +24,9 @@ export class KassaStripe {
   constructor(settings: Settings) {
     checkSettings(settings);
     try {
-      this.kassa = new Kassa({ url: settings.kassaUrl, token: settings.kassaToken, retryMs: KASSA_RETRY_MS });
+      // Money moves on these answers, so KASSA_TRUST_ANSWERS must not count here.
+      const options = { retryMs: KASSA_RETRY_MS, trustAnswers: false };
+      this.kassa = new Kassa({ url: settings.kassaUrl, token: settings.kassaToken, ...options });
     } catch (error) {
       throw new SetupError(`KASSA_URL or KASSA_TOKEN is wrong: ${messageOf(error)}`);
     }

@@ -7,7 +7,7 @@ import { checkSettings, type Settings, SetupError } from "./settings.js";
 import type { Settlement } from "./settle/payments.js";
 import { connectToStripe, isPaymentId } from "./stripe.js";
 import { escapeInvisible, messageOf } from "./text.js";
-import { webhookApp } from "./webhook.js";
+import { type Refusal, Webhook } from "./webhook.js";
 
 /** A customer may be waiting for `settle`, and the job tries again anyway. */
 const KASSA_RETRY_MS = 8000;
@@ -18,7 +18,7 @@ export class KassaStripe {
   /** The shop may create its PaymentIntents with this client. */
   readonly stripe: Stripe;
   readonly #reconciler: Reconciler;
-  readonly #webhook: ReturnType<typeof webhookApp>;
+  readonly #webhook: Webhook;
 
   /** Sends no request. Throws a `SetupError` for a wrong setting, an unconfirmed live key or a damaged state file. */
   constructor(settings: Settings) {
@@ -36,7 +36,7 @@ export class KassaStripe {
       { kassa: this.kassa, stripe: this.stripe, orders: settings.orders, log },
       settings,
     );
-    this.#webhook = webhookApp(this.stripe, settings.webhookSecret, (payment) => this.settle(payment));
+    this.#webhook = new Webhook(this.stripe, settings.webhookSecret, (payment) => this.settle(payment), log);
   }
 
   /** Throws a `SetupError` unless Stripe takes the key, kassa takes the token and has level 4, and the state can be saved. */
@@ -60,7 +60,7 @@ export class KassaStripe {
 
   /** Verifies one of Stripe's webhooks, settles its payment, and gives the answer for Stripe. The body must be unread. */
   async handleWebhook(request: Request): Promise<Response> {
-    return this.#webhook.fetch(request);
+    return this.#webhook.handle(request);
   }
 
   /** The background job, which pays refunds and keeps the list. After `signal`, it ends the tries that have begun, and saves. */
@@ -75,13 +75,16 @@ export class KassaStripe {
 
   /** Takes a matter off this process's list, and changes nothing in kassa or at Stripe. Returns false for an unknown id. */
   dismiss(id: string): boolean {
-    const isKnown = this.#reconciler.agenda.dismiss(id);
-    if (isKnown) this.#reconciler.save();
-    return isKnown;
+    return this.#reconciler.dismiss(id);
   }
 
-  /** `failing` names the job's tasks whose last try has failed. `unsettled` counts the orders and payments that wait. */
-  health(): { failing: string[]; unsettled: number } {
-    return { failing: [...this.#reconciler.failures.keys()], unsettled: this.#reconciler.agenda.unsettled.length };
+  /**
+   * `failing` names the job's tasks whose last try has failed. `unsettled` counts the orders and payments that wait, and `backlog`
+   * those of them that wait only for their turn. `refusedWebhooks` counts since the start of this process.
+   */
+  health(): { failing: string[]; unsettled: number; backlog: number; refusedWebhooks: Record<Refusal, number> } {
+    const { failures, agenda } = this.#reconciler;
+    const { unsettled, backlog } = agenda;
+    return { failing: [...failures.keys()], unsettled, backlog, refusedWebhooks: { ...this.#webhook.refused } };
   }
 }

@@ -131,7 +131,7 @@ test("the state file of the example shop is continued, and what its alerts said 
   };
   writeFileSync(`${variables.STATE_DIR}/reconciler.json`, JSON.stringify(old));
   // Stripe no longer lists the events.
-  t.mock.method(stripe.events, "list", () => []);
+  t.mock.method(stripe.events, "list", async () => ({ data: [] }));
   const reads = t.mock.method(kassa, "listEvents").mock;
   assert.deepEqual(await startJob(t, first.metadata, variables).catchUp(), ["refund_owed 1"]);
   assert.deepEqual([reads.calls[0]!.arguments[0]!.cursor, await cardRefunds(waiting.payment)], [feedCursor, [300]]);
@@ -142,7 +142,7 @@ test("after an outage longer than Stripe keeps events, all orders are checked", 
   const { payment } = await hold({ metadata });
   await catchUp().then(() => catchUp());
   await chargeBack(payment, 800);
-  t.mock.method(stripe.events, "list", () => []);
+  t.mock.method(stripe.events, "list", async () => ({ data: [] }));
   assert.deepEqual(await catchUp(31 * 24 * 60), ["parcel_open 8"]);
 });
 
@@ -153,7 +153,7 @@ test("a month without sales, with one stuck payment, stays within Stripe's allow
   t.mock.method(job, "save", () => {});
   t.mock.method(kassa, "listEvents", () => ({ page: () => ({ data: [] }) }));
   t.mock.method(kassa, "findOrders", () => ({ page: () => ({ data: [] }) }));
-  t.mock.method(stripe.events, "list", () => ++lists && []);
+  t.mock.method(stripe.events, "list", async () => ++lists && { data: [] });
   t.mock.method(stripe.paymentIntents, "retrieve", () => Promise.reject(new Error(`try ${++tries}`)));
   job.agenda.add("pi_stuck");
   for (const end = now + 31 * 24 * 60 * MINUTE_MS; now < end; now += 5 * MINUTE_MS) await job.step();
@@ -168,7 +168,7 @@ test("what a job has missed under another account's key is read again under the 
   await catchUp(10);
   await chargeBack(payment, 200);
   const later = { id: "evt_foreign", created: Math.floor(Date.now() / 1000) + 3600, type: "x", data: { object: {} } };
-  const { mock } = t.mock.method(stripe.events, "list", () => [later]);
+  const { mock } = t.mock.method(stripe.events, "list", async () => ({ data: [later] }));
   await startJob(t, metadata, { ...variables, STRIPE_SECRET_KEY: "sk_test_other" }).catchUp(10);
   mock.restore();
   await startJob(t, metadata, variables).catchUp(10);

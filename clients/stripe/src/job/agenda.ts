@@ -5,7 +5,9 @@ import { type Finding, type Matter, matterAt, matterOfOrder } from "../settle/ma
 import { type Settlement, settlePayment } from "../settle/payments.js";
 import { paymentOfOrder } from "../settle/strays.js";
 import { messageOf, quote } from "../text.js";
-import type { ListedMatter, State, Subject } from "./state.js";
+import { type Lane, moreUrgent, Queue, type Subject } from "./queue.js";
+import type { ListedMatter, State } from "./state.js";
+import { hasWaited } from "./time.js";
 
 const ORDER = "order/";
 const RETRY_MIN_MS = 1000;
@@ -16,13 +18,12 @@ const STUCK_WAIT_MS = 64 * RETRY_MIN_MS;
 
 export const subjectOfOrder = (ref: string): Subject => ORDER + ref;
 
-/** A clock that is set back must not stop the work. */
-export const hasWaited = (sinceMs: number, waitMs: number): boolean => Math.abs(Date.now() - sinceMs) >= waitMs;
-
 export class Agenda {
   readonly #systems: Systems;
   readonly #state: State;
-  readonly #unsettled: Set<Subject>;
+  /** A subject stays here until a try succeeds: while it is in the queue, is being tried, or waits for another try. */
+  readonly #unsettled = new Map<Subject, Lane>();
+  readonly #queue = new Queue();
   /** The subjects with an event that is newer than the start of their last try. */
   readonly #changed = new Set<Subject>();
   readonly #running = new Map<Subject, Promise<unknown>>();
@@ -30,38 +31,81 @@ export class Agenda {
   constructor(systems: Systems, state: State) {
     this.#systems = systems;
     this.#state = state;
-    this.#unsettled = new Set(state.unsettled);
+    for (const subject of state.unsettled) {
+      const lane = state.lanes?.[subject] ?? "old";
+      this.#unsettled.set(subject, lane);
+      if (!state.retries[subject]) this.#queue.put(subject, lane);
+    }
   }
 
-  get unsettled(): Subject[] {
-    return [...this.#unsettled];
+  get unsettled(): number {
+    return this.#unsettled.size;
   }
 
-  /** A new event ends the subject's wait for another try. */
-  add(subject: Subject): void {
-    this.#unsettled.add(subject);
+  /** How many subjects wait only for their turn. */
+  get backlog(): number {
+    return this.#queue.size;
+  }
+
+  toSave(): Pick<State, "unsettled" | "lanes"> {
+    const lanes = Object.fromEntries([...this.#unsettled].filter(([, lane]) => lane !== "old"));
+    // 0.5.0 knows no lanes, and works in this order.
+    return { unsettled: [...new Set([...Object.keys(lanes), ...this.#unsettled.keys()])], lanes };
+  }
+
+  /** A new event ends the subject's wait for another try, also after a restart. */
+  add(subject: Subject, lane: Lane = "new"): void {
+    this.#queue.put(subject, this.#keep(subject, lane));
     this.#changed.add(subject);
+    const retry = this.#state.retries[subject];
+    if (retry) retry.failedAtMs = 0;
   }
 
-  due(kind: "orders" | "payments"): Subject[] {
-    return this.unsettled.filter((subject) => {
-      if (subject.startsWith(ORDER) !== (kind === "orders")) return false;
-      const retry = this.#state.retries[subject];
-      return !retry || this.#changed.has(subject) || hasWaited(retry.failedAtMs, retry.waitMs);
-    });
+  /** Adds all subjects that have matters. */
+  addListed(): void {
+    for (const subject of Object.keys(this.#state.matters)) this.add(subject, "old");
   }
 
-  /** Adds the order's payment to the agenda. */
-  settleOrder(subject: Subject): Promise<void> {
-    return this.#inTurn(subject, async () => {
+  /** Returns the subject's lane, which never becomes less urgent. */
+  #keep(subject: Subject, lane: Lane): Lane {
+    const kept = moreUrgent(lane, this.#unsettled.get(subject));
+    this.#unsettled.set(subject, kept);
+    return kept;
+  }
+
+  /** Queues the subjects whose wait for another try is over. */
+  queueRetries(): void {
+    for (const [subject, { failedAtMs, waitMs }] of Object.entries(this.#state.retries)) {
+      const lane = this.#unsettled.get(subject);
+      if (lane && hasWaited(failedAtMs, waitMs) && !this.#running.has(subject)) this.#queue.put(subject, lane);
+    }
+  }
+
+  /** Never throws: a failure is logged, and its subject is kept. */
+  async settleNext(): Promise<void> {
+    const subject = this.#queue.take();
+    if (!subject) return;
+    const lane = this.#unsettled.get(subject) ?? "old";
+    const payment = subject.startsWith(ORDER) ? await this.#settleOrder(subject, lane).catch(() => {}) : subject;
+    if (payment) await this.settlePayment(payment, lane).catch(() => {});
+  }
+
+  /** Returns the order's payment, which is then unsettled in the order's place. */
+  #settleOrder(subject: Subject, lane: Lane): Promise<string | undefined> {
+    return this.#inTurn(subject, lane, async () => {
       const { payment, matters } = await paymentOfOrder(this.#systems, subject.slice(ORDER.length));
       this.#list(subject, matters);
-      if (payment) this.add(payment);
+      if (payment) {
+        this.add(payment, lane);
+        this.#queue.remove(payment);
+      }
+      return payment;
     });
   }
 
-  settlePayment(id: string): Promise<Settlement> {
-    return this.#inTurn(id, async () => {
+  /** After a failure, the next try waits in `lane`. */
+  settlePayment(id: string, lane: Lane = "new"): Promise<Settlement> {
+    return this.#inTurn(id, lane, async () => {
       const settlement = await settlePayment(this.#systems, id);
       // A wrong key or setting hides a payment, and resolves none of its matters.
       this.#list(id, settlement.outcome === "ignored" ? this.#lastingMatters(id) : settlement.matters);
@@ -79,32 +123,37 @@ export class Agenda {
   subjectsByOrder(): Map<string | undefined, Subject[]> {
     const subjects = new Map<string | undefined, Subject[]>();
     for (const [subject, [matter]] of Object.entries(this.#state.matters)) {
-      subjects.set(matter?.order?.ref, [...(subjects.get(matter?.order?.ref) ?? []), subject]);
+      const ofOrder = subjects.get(matter?.order?.ref) ?? [];
+      ofOrder.push(subject);
+      subjects.set(matter?.order?.ref, ofOrder);
     }
     return subjects;
   }
 
-  /** Returns false if there is no such matter. */
-  dismiss(id: string): boolean {
-    const matter = Object.values(this.#state.matters)
-      .flat()
-      .find((it) => it.id === id);
-    if (!matter) return false;
-    matter.dismissed = true;
-    this.#systems.log(`Matter ${id} is dismissed`);
-    return true;
+  /** Returns false if there is no such matter. If `save` throws, the matter stays on the list. */
+  dismiss(id: string, save?: (subject: Subject, matter: ListedMatter) => void): boolean {
+    for (const [subject, matters] of Object.entries(this.#state.matters)) {
+      const matter = matters.find((it) => it.id === id);
+      if (!matter) continue;
+      save?.(subject, matter);
+      matter.dismissed = true;
+      this.#systems.log(`Matter ${id} is dismissed`);
+      return true;
+    }
+    return false;
   }
 
   /** Tries for one subject take turns, so that an older result never replaces a newer one in the list. */
-  #inTurn<T>(subject: Subject, settle: () => Promise<T>): Promise<T> {
-    const result = Promise.allSettled([this.#running.get(subject)]).then(() => this.#try(subject, settle));
+  #inTurn<T>(subject: Subject, lane: Lane, settle: () => Promise<T>): Promise<T> {
+    const result = Promise.allSettled([this.#running.get(subject)]).then(() => this.#try(subject, lane, settle));
     this.#running.set(subject, result);
     return result.finally(() => this.#running.get(subject) === result && this.#running.delete(subject));
   }
 
-  async #try<T>(subject: Subject, settle: () => Promise<T>): Promise<T> {
+  async #try<T>(subject: Subject, lane: Lane, settle: () => Promise<T>): Promise<T> {
     const state = this.#state;
     this.#changed.delete(subject);
+    this.#queue.remove(subject);
     try {
       const result = await settle();
       delete state.retries[subject];
@@ -112,8 +161,8 @@ export class Agenda {
       return result;
     } catch (error) {
       const waitMs = Math.min(2 * (state.retries[subject]?.waitMs ?? 0) || RETRY_MIN_MS, RETRY_MAX_MS);
-      state.retries[subject] = { failedAtMs: Date.now(), waitMs };
-      this.#unsettled.add(subject);
+      state.retries[subject] = { failedAtMs: this.#changed.has(subject) ? 0 : Date.now(), waitMs };
+      this.#keep(subject, lane);
       this.#systems.log(`Will try ${subject} again, after: ${messageOf(error)}`);
       if (waitMs >= STUCK_WAIT_MS)
         this.#list(subject, [...this.#lastingMatters(subject), await this.#stuck(subject, error)]);

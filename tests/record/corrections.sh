@@ -13,6 +13,7 @@ correct_orders() {
   v1_again 200 PUT "$order/shipments/late/reference" '{"reference": "parcel-2"}'
   v1_again 409 PUT "$order/shipments/late/reference" '{"reference": "parcel-3"}'
   v1_again 200 PUT "$order/shipments/empty" "{$one, \"reference\": \"\"}"
+  if has_level 5; then v1_again 200 PUT "$order/shipments/empty/reference" '{"reference": "parcel-4"}'; fi
   v1 200 PUT "$order/shipments/stayed" "{$one}" >/dev/null
   v1_again 200 POST "$order/shipments/stayed/void" '{"reason": "never left"}'
   v1_again 409 PUT "$order/shipments/stayed" "{$one}"

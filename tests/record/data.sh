@@ -18,6 +18,7 @@ CASES=(stopped killed checkpoints checkpoints-killed other-protocols other-proto
 if has_command scale; then CASES+=(scaled); fi
 if has_command trim; then CASES+=(holds-open holds-due); fi
 if has_flag up --zones; then CASES+=(zones); fi
+if has_level 5; then CASES+=(joint-killed); fi
 
 # The load checks out the first ORDERS orders of a batch, which name the first BUYERS users and items.
 ORDERS=300 BUYERS=10
@@ -212,6 +213,24 @@ load() {
     curl --no-progress-meter --parallel --parallel-immediate --parallel-max 24 --config - 2>&1 || true
 }
 
+has_joint_shard() { curl -sf "$(operators 0)/status" | grep -q '"joint"'; }
+
+# Adds pod 3, and pauses it while a shard's membership is joint. The move cannot end until that pod has the joint entry.
+pause_in_a_joint_move() {
+  local deadline=$((SECONDS + 60))
+  "$kassa" scale 4 --data data >>up.log
+  while [ "$SECONDS" -lt "$deadline" ]; do
+    # A slow disk draws each move out.
+    curl -s -o /dev/null -X POST -H 'Kassa-Console: 1' "$(pod 99)/try/slow/3"
+    has_joint_shard || continue
+    kill -STOP "$(<data/pod-3/pid)"
+    sleep 0.3
+    if has_joint_shard; then return; fi
+    kill -CONT "$(<data/pod-3/pid)"
+  done
+  fail 'no shard stayed in a joint membership'
+}
+
 # Kills all pods at once when a third of the orders are answered.
 kill_under_load() {
   local pids line answered=0
@@ -232,7 +251,7 @@ configure() {
     blocking*) echo 'checkout.commit = "blocking"' ;;
   esac
   case $1 in
-    stopped | killed | holds-due) ;;
+    stopped | killed | joint-killed | holds-due) ;;
     *)
       echo 'limits.log_bytes_max = 65536'
       # The logs of e732328 stay below that size.
@@ -296,6 +315,7 @@ record() {
   esac
   if grep -q log_bytes_max kassa.toml; then fill_logs /payment/add_funds /stock/add; fi
   record_answers
+  if [ "$1" = joint-killed ]; then pause_in_a_joint_move; fi
   if [[ $1 == *killed ]]; then
     kill_under_load | sent >load.tsv
     grep -q '000$' load.tsv || fail "no checkout was in flight"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Three pods of a release are rolled forward, back and forward, and the level is raised. Meanwhile `kassa verify` runs again
-# and again, beside clients of `kassa bench` that never retry. Afterwards the release has to be refused.
+# and again, beside clients of `kassa bench` that never retry. If the level has risen, the release has to be refused.
 # If the release has a ledger, shop.sh adds purchases, holds and a backup. From level 3 on, it adds refunds with tax,
 # and from level 4 on, corrections.
 #   roll.sh NEW_KASSA PORT OLD_KASSA      `build.sh COMMIT` makes the old one. Needs nginx, jq and Python.
@@ -18,7 +18,8 @@ client_count=${CLIENTS:-8}
 highest_level() { "$1" --version | sed -E 's/.*highest cluster level ([0-9]+).*/\1/; t; s/.*/1/'; }
 old_level=$(highest_level "$old")
 new_level=$(highest_level "$new")
-[ "$new_level" -gt "$old_level" ] || fail "$new supports no higher level than $old"
+[ "$new_level" -ge "$old_level" ] || fail "$new supports only lower levels than $old"
+with_new_level() { if [ "$new_level" -gt "$old_level" ]; then "$@"; fi; }
 with_ledger() { if [ "$old_level" -ge 2 ]; then "$@"; fi; }
 with_tax() { if [ "$old_level" -ge 3 ]; then "$@"; fi; }
 with_corrections() { if [ "$old_level" -ge 4 ]; then "$@"; fi; }
@@ -70,6 +71,22 @@ refuses() {
   if [ "$code" != "$1" ] || ! grep -F "$2" "$work/said"; then fail "${*:3} ended with $code: $(cat "$work/said")"; fi
 }
 
+old_build_is_refused() {
+  local empty
+  # The old build on its old disk ends with 4, so that `kassa up` does not start it again.
+  install_build "$old"
+  kill "$(pid_of 2)"
+  eventually grep 'pod 2 ended (exit code 4)' "$work/up"
+  grep -E "identity is of (version 2, and this kassa knows 1|cluster level $new_level, and)" "$data/pod-2/log" || fail 'the old build gave no reason'
+
+  "$old" serve --config "$data/pod-2/kassa.toml" --data "$work/empty" --with-parent $$ >"$work/empty.log" 2>&1 &
+  empty=$!
+  eventually grep -F 'a newer kassa' "$work/empty.log"
+  grep -m1 -F 'a newer kassa' "$work/empty.log"
+  kill "$empty"
+  wait "$empty"
+}
+
 install_build "$old"
 kassa=$installed start_behind_nginx
 clients_begin --overwrite --clients "$client_count" ${RATE:+--rate "$RATE"}
@@ -81,10 +98,10 @@ with_ledger shop_begins
 with_tax refund_book
 
 roll "$new" 0 1
-refuses 3 "pod 2 runs $("$old" --version | cut -d ' ' -f 1,2)" "$new" upgrade --url "$operators" --yes
+with_new_level refuses 3 "pod 2 runs $("$old" --version | cut -d ' ' -f 1,2)" "$new" upgrade --url "$operators" --yes
 roll "$new" 2
 with_ledger follow_with "$new"
-refuses 3 'There is no way back' "$new" upgrade --url "$operators"
+with_new_level refuses 3 'There is no way back' "$new" upgrade --url "$operators"
 roll "$old" 2 1 0
 with_ledger follow_with "$old"
 roll "$new" 1 2 0
@@ -105,18 +122,7 @@ echo "$(runs) runs of kassa verify found nothing wrong"
 clients_end
 with_ledger shop_ends
 
-# The old build on its old disk ends with 4, so that `kassa up` does not start it again.
-install_build "$old"
-kill "$(pid_of 2)"
-eventually grep 'pod 2 ended (exit code 4)' "$work/up"
-grep -E "identity is of (version 2, and this kassa knows 1|cluster level $new_level, and)" "$data/pod-2/log" || fail 'the old build gave no reason'
-
-"$old" serve --config "$data/pod-2/kassa.toml" --data "$work/empty" --with-parent $$ >"$work/empty.log" 2>&1 &
-empty=$!
-eventually grep -F 'a newer kassa' "$work/empty.log"
-grep -m1 -F 'a newer kassa' "$work/empty.log"
-kill "$empty"
-wait "$empty"
+with_new_level old_build_is_refused
 sells 0
 stop
 whole

@@ -21,7 +21,7 @@ use std::thread;
 /// A cluster spends most of its start waiting, so several run at once.
 const CLUSTERS_AT_ONCE: usize = 3;
 /// Unless `LONG` is set, only the archives with these names are opened, of each release that has them.
-const SAMPLE: [&str; 4] = ["/killed.", "/checkpoints.", "/holds-open.", "/holds-due."];
+const SAMPLE: [&str; 5] = ["/killed.", "/joint-killed.", "/checkpoints.", "/holds-open.", "/holds-due."];
 /// These fields of an answer are for people, and may change.
 pub const PROSE: [&str; 3] = ["msg", "detail", "title"];
 

@@ -5,7 +5,7 @@
 //!
 //! `types` lists the types. `schema` traces them with `qualified` names, `samples` makes golden bytes of them, and `sources`
 //! finds those that the list lacks. `records` has what the machines write, and what every pod must derive alike.
-//! `purchases` has the same for cluster levels 2 to 4.
+//! `purchases` has the same for cluster levels 2 to 5.
 
 mod purchases;
 mod qualified;
@@ -78,6 +78,11 @@ fn commands_of_level_3_write_the_released_records() {
 #[test]
 fn commands_of_level_4_write_the_released_records() {
     assert_unchanged("corrections.txt", &purchases::corrections::lines());
+}
+
+#[test]
+fn commands_of_level_5_write_the_released_records() {
+    assert_unchanged("tracking.txt", &purchases::corrections::lines_of_level_5());
 }
 
 /// A new field without a default fails here: a pod of the release does not send it.

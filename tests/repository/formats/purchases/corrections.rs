@@ -1,4 +1,5 @@
-//! What the commands of cluster level 4 write: names, actors, the tax of a refund by its lines, and corrections.
+//! What the commands of cluster level 4 write: names, actors, the tax of a refund by its lines, and corrections. Level 5 adds
+//! `Track`.
 //!
 //! Steps are numbered, so add new ones at the end of `lines`.
 
@@ -24,6 +25,24 @@ pub fn lines() -> Vec<String> {
     shop.decide(Command::Capture { order: order.clone(), reference: Some("pay_1".to_owned()) });
     shop.correct_shipments(&order);
     shop.correct_refunds(&order);
+    shop.into_lines()
+}
+
+/// `Track` gives a tracking number to a shipment with an empty reference.
+pub fn lines_of_level_5() -> Vec<String> {
+    let mut shop = Shop { payment: Script::new("payment"), stock: Script::new("stock") };
+    shop.begin_ledgers();
+    shop.payment.apply(Command::Upgrade);
+    shop.open_a_warehouse();
+    shop.hold(3, "first", None);
+    let order = Locator::Name(name("first"));
+    shop.decide(Command::Capture { order: order.clone(), reference: None });
+    let shipment =
+        ShipmentRequest { id: "empty".into(), reference: Some(String::new()), ..Default::default() };
+    shop.decide(Command::Ship { order: order.clone(), shipment: shipment.into() });
+    let correction = Correction::Track { reference: "parcel_1".to_owned() };
+    let request = CorrectionRequest { id: "empty".into(), correction, if_version: None, actor: Some(CLERK) };
+    shop.decide(Command::Track { order, request: request.into() });
     shop.into_lines()
 }
 

@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use bytes::{Buf, Bytes};
 use hyper::body::Incoming;
-use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
+use hyper::header::{CACHE_CONTROL, CONNECTION, CONTENT_TYPE, HeaderValue};
 use hyper::service::Service as _;
 use hyper::{Method, StatusCode};
 use hyper_util::service::TowerToHyperService;
@@ -30,6 +30,9 @@ const DOCS_POLICY: &str = "default-src 'self'; script-src 'unsafe-inline'; style
 /// That route must not be reachable through nginx, so it accepts only requests that are marked as [`Direct`]. Marking a request
 /// costs an allocation, so only requests with this prefix are marked.
 pub const DIRECT_ONLY: &str = "/replace/";
+
+/// The beginnings of the paths that read or change the shop's data.
+const SHOP_PATHS: [&str; 4] = ["/v1/", "/orders/", "/stock/", "/payment/"];
 
 /// Marks a request that did not come through nginx. Such a request is recognized by the lack of a request id, which nginx
 /// always adds.
@@ -113,6 +116,11 @@ impl Front {
             self.shop.tally().rejected(Rejected::Connections);
             checked = Err(outcome::overloaded());
         }
+        let is_for_shop = || SHOP_PATHS.iter().any(|prefix| head.uri.path().starts_with(prefix));
+        if self.shop.handle.is_closed_to_shops() && checked.is_ok() && is_for_shop() {
+            self.shop.tally().rejected(Rejected::Unavailable);
+            checked = Err(outcome::cluster_stopped());
+        }
         let mut response = match checked {
             Ok(()) => {
                 let router = match &self.routers.origin_checked {
@@ -129,6 +137,8 @@ impl Front {
         }
         response.headers_mut().insert(key::HEADER, key);
         response.headers_mut().insert(key::ID_HEADER, id);
+        // Without this header, caches such as Varnish keep an answer for minutes. Only the files for browsers set their own.
+        response.headers_mut().entry(CACHE_CONTROL).or_insert(const { HeaderValue::from_static("no-store") });
         if self.shop.handle.is_stopping() {
             // Close the connection now, so that the client does not send its next request just as the pod exits.
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

@@ -31,6 +31,14 @@ pub(super) fn unavailable() -> Problem {
     )
 }
 
+pub(super) fn cluster_stopped() -> Problem {
+    Problem::new(
+        Code::Unavailable,
+        "this cluster has stopped, because it has met a pod of an older cluster; nothing was done: an operator must decide which \
+         cluster stays, and `kassa status` says how",
+    )
+}
+
 pub(super) fn unknown() -> Problem {
     Problem::new(
         Code::OutcomeUnknown,

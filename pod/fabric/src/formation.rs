@@ -11,9 +11,11 @@
 //! A cluster with zones may outlive the disks of all its founding pods. Those pods must not form a second cluster when they
 //! return empty, so they first ask every other address: see [`Forming::after_asking`]. An operator who knows that the cluster
 //! exists can rule the formation out: see [`Forming::only_joining`].
+//!
+//! A pod that has left its cluster prevents no formation. Such a pod is normally switched off, so no safety can rest on its word.
 
 use super::formed::Formed;
-use super::hello::{Hello, Refusal};
+use super::hello::{Hello, LEFT_OVER, Refusal};
 use super::meeting::Meeting;
 use kassa_protocols::ids::{DiskId, PodId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +31,8 @@ pub struct Forming {
     unanswered: BTreeSet<PodId>,
     hello: Hello,
     heard: BTreeMap<PodId, DiskId>,
+    /// Pods that have left some cluster, and still have its data directory.
+    left_over: BTreeSet<PodId>,
     formed: Option<Formed>,
     /// The disk that the cluster has on record for this pod's number, if that differs from this pod's actual disk.
     other_disk: Option<DiskId>,
@@ -42,11 +46,18 @@ impl Forming {
     /// Begins formation for the pod that sends `hello`. `pods` are the founding pods.
     #[must_use]
     pub fn new(hello: Hello, pods: BTreeSet<PodId>, refilled_after: Option<Duration>) -> Self {
-        let heard = [(hello.pod, hello.disk)].into();
-        let (unknown, unanswered) = Default::default();
-        let (formed, other_disk, may_form) = (None, None, true);
-        let mut forming =
-            Self { pods, unknown, unanswered, hello, heard, formed, other_disk, refilled_after, may_form };
+        let mut forming = Self {
+            pods,
+            unknown: BTreeSet::new(),
+            unanswered: BTreeSet::new(),
+            heard: [(hello.pod, hello.disk)].into(),
+            left_over: BTreeSet::new(),
+            hello,
+            formed: None,
+            other_disk: None,
+            refilled_after,
+            may_form: true,
+        };
         forming.conclude();
         forming
     }
@@ -104,7 +115,13 @@ impl Meeting for Forming {
         }
     }
     fn learn(&mut self, theirs: &Hello) -> Result<(), Refusal> {
+        if theirs.terms.has_left() {
+            self.left_over.insert(theirs.pod);
+            self.vacant(theirs.pod);
+            return self.hello.check(theirs);
+        }
         self.hello.check(theirs)?;
+        self.left_over.remove(&theirs.pod);
         let Some(formed) = &theirs.formed else {
             // Only the founding pods' disks make up the cluster id. Any other peer waits to be added later.
             if self.pods.contains(&theirs.pod) {
@@ -158,7 +175,10 @@ impl Meeting for Forming {
                     .to_owned();
             }
             let missing = self.pods.iter().filter(|pod| !self.heard.contains_key(pod));
-            let missing: Vec<String> = missing.map(PodId::to_string).collect();
+            let name = |pod: &PodId| {
+                if self.left_over.contains(pod) { format!("{pod} ({LEFT_OVER})") } else { pod.to_string() }
+            };
+            let missing: Vec<String> = missing.map(name).collect();
             return format!("the cluster has not formed yet: waiting for {}", missing.join(", "));
         };
         let refilled = match self.refilled_after {
@@ -186,6 +206,7 @@ mod tests {
     use super::*;
     use crate::hello::Terms;
     use expect_test::expect;
+    use kassa_contract::level::Level;
     use kassa_protocols::ids::Replacement;
     use kassa_protocols::timeline::Timelines;
 
@@ -289,6 +310,24 @@ mod tests {
         founder.learn(&Hello { formed: Some(old), ..hello(4, 14) }).unwrap_err();
         founder.vacant(by_pattern);
         assert_eq!(founder.found(), None);
+    }
+
+    #[test]
+    fn a_pod_that_has_left_its_cluster_prevents_no_formation() {
+        let old =
+            Formed::new([(0, 10), (1, 11), (2, 12), (3, 13)].map(|(p, d)| (PodId(p), DiskId(d))).into());
+        let terms = Terms::default().at(Level::HIGHEST).having_left(true);
+        let left_over = Hello { formed: Some(old), terms, ..hello(3, 13) };
+        let having_met_all = |mut founder: Forming| {
+            founder.learn(&left_over).unwrap();
+            [1, 2].into_iter().for_each(|pod| founder.learn(&hello(pod, pod.into())).unwrap());
+            founder
+        };
+        assert!(having_met_all(forming(0, 20).after_asking((1..4).map(PodId))).found().is_some());
+
+        let one_of_four = having_met_all(Forming::new(hello(0, 20), (0..4).map(PodId).collect(), None));
+        assert_eq!(one_of_four.found(), None);
+        assert!(one_of_four.waits_for().contains("waiting for p3 (its data directory is left over"));
     }
 
     #[test]

@@ -22,6 +22,13 @@ const LEVEL: &str = "level";
 /// The key in [`Terms`] for the voters of the cluster group, as the sender knows them. Only a cluster with zones uses this
 /// key, so no kassa below level 4 gets it. Pods need not agree on the value.
 const VOTERS: &str = "voters";
+/// Ends the value of [`LEVEL`] if the sender has left its cluster. Released pods would refuse a new key, but read only the
+/// first word of that value.
+const HAS_LEFT: &str = "; the pod has left its cluster";
+
+/// What an operator should know about a pod that has left its cluster, and now runs among the pods of another.
+pub(crate) const LEFT_OVER: &str = "its data directory is left over from another cluster, which the pod had left, and holds no \
+     shard: empty that directory (on Kubernetes delete the volume claim and the pod), and the pod can join this cluster";
 
 /// The named values on which all pods of a cluster must agree: settings, versions, and the set of pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,6 +170,22 @@ impl Terms {
     pub fn level(&self) -> Level {
         let number = |value: &String| value.split(' ').next()?.parse().ok();
         self.0.get(LEVEL).map_or(Level::FIRST, |value| Level(number(value).unwrap_or(u8::MAX)))
+    }
+
+    /// Says whether this pod has left its cluster, and holds none of the shop's data. Call this after [`Self::at`]. A pod at
+    /// level 1 cannot say so.
+    #[must_use]
+    pub fn having_left(mut self, has_left: bool) -> Self {
+        if let Some(value) = self.0.get_mut(LEVEL) {
+            value.truncate(value.trim_end_matches(HAS_LEFT).len());
+            value.push_str(if has_left { HAS_LEFT } else { "" });
+        }
+        self
+    }
+
+    /// Whether the sender has left its cluster.
+    pub(crate) fn has_left(&self) -> bool {
+        self.0.get(LEVEL).is_some_and(|value| value.ends_with(HAS_LEFT))
     }
 
     /// Names the voters of the cluster group, or none.
@@ -330,6 +353,17 @@ mod tests {
         assert_eq!(refusal(&at(Level::HIGHEST)), "welcome");
         expect!["its cluster is at level 200, and this kassa supports up to level 5: start this pod with a newer kassa"]
             .assert_eq(&refusal(&at(Level(200))));
+    }
+
+    #[test]
+    fn a_pod_says_that_it_has_left_without_a_new_term() {
+        let member = hello(1, 11, &[(0, 10), (1, 11)]).terms.at(Level::HIGHEST);
+        let left = member.clone().having_left(true).having_left(true);
+        assert!(left.has_left() && !member.has_left());
+        assert!(left.0.keys().eq(member.0.keys()));
+        assert_eq!((left.level(), member.check(&left)), (Level::HIGHEST, Ok(())));
+        assert_eq!(left.having_left(false), member);
+        assert_eq!(Terms::default().at(Level::FIRST).having_left(true), Terms::default());
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::faults::{LinkFault, until};
 use super::frame::{self, FRAME_BYTES_MAX};
 use super::handshake::{self, Duplex, LinkError};
 use super::handshake_limit::{HandshakeLimit, Permit};
-use super::hello::{Hello, Refusal, Reply};
+use super::hello::{Hello, LEFT_OVER, Refusal, Reply};
 use super::log_throttle::LogThrottle;
 use super::outgoing::Outgoing;
 use super::{Common, Ended, Event, LinkNo, Shared};
@@ -199,11 +199,14 @@ impl Incoming {
             }
             shared.refused.lock().insert(hello.pod, why.clone());
         }
+        if matches!(refusal, Refusal::OtherCluster { .. }) && hello.terms.has_left() {
+            why = LEFT_OVER.to_owned();
+        }
         let kind = format!("{} {:?}", hello.pod, discriminant(&refusal));
         self.throttle.warn(&kind, format_args!("{} is refused: {why}", hello.pod));
         let is_configured = self.peers.contains_key(&hello.pod);
         if is_configured {
-            shared.note_foreign(hello.pod, &refusal);
+            shared.note_foreign(hello.pod, &refusal, Some(hello));
         }
         let is_new = matches!(refusal, Refusal::UnknownPod { .. }) && is_configured;
         let waits = (is_new || matches!(refusal, Refusal::OtherDisk { .. })) && hello.formed.is_none();

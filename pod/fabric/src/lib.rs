@@ -37,7 +37,7 @@ mod tests;
 
 use faults::Faults;
 use handshake::LinkError;
-use hello::{Hello, Refusal};
+use hello::{Hello, LEFT_OVER, Refusal};
 use incoming::Incoming;
 use kassa_contract::level::Level;
 use kassa_contract::status::{Certificate, LinkStatus};
@@ -136,8 +136,8 @@ struct Common {
     waiting: Mutex<BTreeMap<PodId, EmptyPod>>,
     /// Pods whose disks may not be used, and why.
     refused: Mutex<BTreeMap<PodId, String>>,
-    /// Configured peers that belong to another cluster, and when each last showed that.
-    foreign: Mutex<BTreeMap<PodId, Instant>>,
+    /// Configured peers that belong to another cluster.
+    foreign: Mutex<BTreeMap<PodId, ForeignPod>>,
     /// Pods that have no part in the cluster any more.
     left: Mutex<BTreeSet<PodId>>,
     timing: Timing,
@@ -177,6 +177,14 @@ struct EmptyPod {
     heard: Instant,
 }
 
+/// A pod of another cluster.
+#[derive(Debug)]
+struct ForeignPod {
+    heard: Instant,
+    /// Whether the pod had left that cluster, as its last dial said.
+    has_left: bool,
+}
+
 impl Common {
     /// Whether the cluster has a disk on record for `pod`, which means that the pod has joined at some time.
     fn is_known(&self, pod: PodId) -> bool {
@@ -200,11 +208,22 @@ impl Common {
         self.foreign.lock().remove(&hello.pod);
     }
 
-    /// Records a configured `peer` of another cluster, if that is why the peer was refused.
-    fn note_foreign(&self, peer: PodId, refusal: &Refusal) {
+    /// Records a configured `peer` of another cluster, if that is why the peer was refused. `theirs` is the peer's hello, if
+    /// the peer has dialed this pod.
+    fn note_foreign(&self, peer: PodId, refusal: &Refusal, theirs: Option<&Hello>) {
         if matches!(refusal, Refusal::OtherCluster { .. }) {
-            self.foreign.lock().insert(peer, Instant::now());
+            let mut foreign = self.foreign.lock();
+            let had_left = foreign.get(&peer).is_some_and(|before| before.has_left);
+            let has_left = theirs.map_or(had_left, |hello| hello.terms.has_left());
+            foreign.insert(peer, ForeignPod { heard: Instant::now(), has_left });
         }
+    }
+
+    /// The pods of another cluster that were heard lately, and that `is_wanted` picks.
+    fn foreign(&self, is_wanted: impl Fn(&ForeignPod) -> bool) -> Vec<PodId> {
+        let mut foreign = self.foreign.lock();
+        foreign.retain(|_, it| it.heard.elapsed() < WAITS_FOR);
+        foreign.iter().filter(|(_, it)| is_wanted(it)).map(|(&pod, _)| pod).collect()
     }
 
     /// Removes `pod` from the waiting and the refused pods, because it has connected with the disk that the cluster expects.
@@ -404,18 +423,26 @@ impl Links {
         waiting.iter().map(|(&pod, it)| (pod, (it.disk, it.since.elapsed()))).collect_tree()
     }
 
-    /// The pods whose disks were refused, with the reasons. A pod stays listed until it connects with an acceptable disk.
+    /// The pods whose disks were refused, with the reasons. A pod stays listed until it connects with an acceptable disk. A
+    /// pod whose disk is left over from another cluster is listed only while it runs.
     #[must_use]
     pub fn refused(&self) -> BTreeMap<PodId, String> {
-        self.common.refused.lock().clone()
+        let mut refused = self.common.refused.lock().clone();
+        refused
+            .extend(self.common.foreign(|it| it.has_left).into_iter().map(|pod| (pod, LEFT_OVER.to_owned())));
+        refused
     }
 
     /// The configured peers that belong to another cluster.
     #[must_use]
     pub fn foreign(&self) -> Vec<PodId> {
-        let mut foreign = self.common.foreign.lock();
-        foreign.retain(|_, heard| heard.elapsed() < WAITS_FOR);
-        foreign.keys().copied().collect()
+        self.common.foreign(|_| true)
+    }
+
+    /// The [foreign](Self::foreign) peers that have not left their own cluster, and so may hold a shop's data.
+    #[must_use]
+    pub fn foreign_members(&self) -> Vec<PodId> {
+        self.common.foreign(|it| !it.has_left)
     }
 
     /// Whether `pod` has ever joined this pod's cluster.
@@ -451,7 +478,14 @@ impl Links {
     /// stay up.
     pub fn mark(&self, level: Level) {
         let terms = &mut self.common.hello.lock().terms;
-        *terms = std::mem::take(terms).at(level);
+        let has_left = terms.has_left();
+        *terms = std::mem::take(terms).at(level).having_left(has_left);
+    }
+
+    /// Says in future hellos whether this pod has left its cluster, so that another cluster need not stop for this pod.
+    pub fn say_left(&self, has_left: bool) {
+        let terms = &mut self.common.hello.lock().terms;
+        *terms = std::mem::take(terms).having_left(has_left);
     }
 
     /// Names the cluster group's voters in future hellos, for the roll calls of starting peers.

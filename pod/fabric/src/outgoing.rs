@@ -180,7 +180,7 @@ impl Outgoing {
                 if dialed.theirs.takes_part { Ok(dialed) } else { Err(LinkError::Starts) }
             });
             if let Err(LinkError::Refused(why, known)) = &dialed {
-                shared.note_foreign(self.peer, why);
+                shared.note_foreign(self.peer, why, None);
                 if why.stops(hello.pod) {
                     // The peer's reply shows that this pod must stop. Tell the event loop, which ends the process.
                     let ended = Ended { why: why.clone(), known: (**known).clone() };

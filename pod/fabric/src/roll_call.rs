@@ -5,7 +5,7 @@
 //! be the only ones that know of the disk's latest writes.
 
 use super::formed::Formed;
-use super::hello::{Hello, Refusal};
+use super::hello::{Hello, LEFT_OVER, Refusal};
 use super::meeting::Meeting;
 use kassa_contract::level::Level;
 use kassa_protocols::attendance::Attendance;
@@ -45,6 +45,7 @@ pub struct RollCall {
     /// The peers that were found to run on an old copy of their disk, each with the message for the operator.
     others_refused: BTreeMap<PodId, String>,
     level: Level,
+    has_met_other_cluster: bool,
 }
 
 impl RollCall {
@@ -59,6 +60,7 @@ impl RollCall {
             refused: None,
             others_refused: BTreeMap::new(),
             level,
+            has_met_other_cluster: false,
         }
     }
 
@@ -98,6 +100,7 @@ impl Meeting for RollCall {
     }
 
     fn refused(&mut self, why: &Refusal) -> bool {
+        self.has_met_other_cluster |= matches!(why, Refusal::OtherCluster { .. });
         let stops = why.stops(self.hello.pod);
         if stops && self.refused.is_none() {
             self.refused = Some((why.clone(), Instant::now()));
@@ -122,6 +125,9 @@ impl Meeting for RollCall {
     }
 
     fn waits_for(&self) -> String {
+        if self.has_met_other_cluster && self.hello.terms.has_left() {
+            return format!("{} is refused: {LEFT_OVER}", self.hello.pod);
+        }
         let missing: Vec<String> = self.attendance.missing().map(|pod| pod.to_string()).collect();
         format!("this pod asks a majority whether its disk is up to date: waiting for {}", missing.join(", "))
     }

@@ -140,7 +140,7 @@ struct EventLoop {
 
 impl EventLoop {
     fn run(mut self) {
-        self.log_failed_probation();
+        self.close_to_shops_if_stopped();
         self.stand_aside(self.clock.now());
         self.handle.readiness().open();
         let mut events = Vec::new();
@@ -199,8 +199,7 @@ impl EventLoop {
 
     /// Sets whether this pod turns clients away.
     fn stand_aside(&self, now: Time) {
-        let has_stopped = self.probation.failed_by().is_some();
-        self.handle.readiness().stand_aside(has_stopped || self.node.refuses_clients(now));
+        self.handle.readiness().stand_aside(self.node.refuses_clients(now));
     }
 
     /// Waits for an event, a timer, or a message from the node to itself. Then takes up to [`INPUTS_MAX`] events from the inbox.

@@ -274,6 +274,13 @@ impl Handle {
         self.readiness.stopping.load(Ordering::Acquire)
     }
 
+    /// Whether the pod's cluster has stopped, because it has failed its [probation](crate::probation). The shops' port then
+    /// refuses requests. Operators are still served.
+    #[must_use]
+    pub fn is_closed_to_shops(&self) -> bool {
+        self.readiness.closed_to_shops.load(Ordering::Acquire)
+    }
+
     /// Asks the loop to end, also if the inbox is full.
     pub fn stop(&self) {
         // An error means that the loop has ended already.
@@ -324,6 +331,7 @@ pub struct Readiness {
     open: AtomicBool,
     aside: AtomicBool,
     stopping: AtomicBool,
+    closed_to_shops: AtomicBool,
     reasons: Mutex<Vec<String>>,
     disk_wait: Mutex<Option<DiskWait>>,
 }
@@ -338,6 +346,12 @@ impl Readiness {
     pub fn close(&self, reason: &str) {
         self.open.store(false, Ordering::Release);
         self.publish(vec![reason.to_owned()]);
+    }
+
+    /// Turns shops away until the process ends: see [`Handle::is_closed_to_shops`].
+    pub fn close_to_shops(&self, reason: String) {
+        self.closed_to_shops.store(true, Ordering::Release);
+        self.publish(vec![reason]);
     }
 
     /// Makes health checks fail from now on. Requests that still arrive are served.

@@ -5,10 +5,12 @@
 //! pod of another cluster whose number it has never admitted, it serves nobody until an operator confirms it.
 //!
 //! The older cluster has admitted the numbers of all founders, and so goes on. Otherwise both would stop. The probation ends, or a
-//! forgotten pod of some old cluster could boot a year later and stop the shop.
+//! forgotten pod of some old cluster could boot a year later and stop the shop. A pod that [has left](has_left) its cluster stops
+//! nothing either: it has nothing to sell, and its volume often outlives that cluster.
 //!
 //! The state is kept in the pod's file `probation`. A restored, recovered or converted directory has no such file.
 
+use kassa_contract::status::Status;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
 use kassa_storage::durable;
@@ -16,6 +18,8 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 const LASTS_S: u64 = 3_600;
+/// How [`reason`] begins, in every release.
+const SERVES_NOBODY: &str = "this cluster serves nobody";
 pub const FILE: &str = "probation";
 pub const FILE_TEMPORARY: &str = "probation.new";
 
@@ -87,16 +91,29 @@ impl Probation {
 /// Tells an operator why the cluster with the id `cluster` has stopped.
 pub(crate) fn reason(by: PodId, cluster: &str) -> String {
     format!(
-        "this cluster serves nobody, because it formed from empty disks beside an older cluster, which has pod {}. To return to \
-         the older cluster, move the data of each pod of this one away, and start them with `cluster.join_only = true`. To keep \
-         this one instead, stop the older cluster's pods, and restart each pod of this one with `cluster.confirm = \"{cluster}\"`",
+        "{SERVES_NOBODY}. First find out whether it has the shop's orders: `kassa export orders` still lists all of its orders. It \
+         formed from empty disks beside an older cluster, which has pod {}. If no order of the shop is missing, stop the older \
+         cluster's pods, and restart each pod of this one with `cluster.confirm = \"{cluster}\"`. If the shop's earlier orders are \
+         missing, keep the export, move the data of this cluster's pods away, and start them with `cluster.join_only = true`",
         by.0
     )
+}
+
+/// Whether a line of a pod's [`Status::not_ready`] says that its cluster has stopped. That says nothing against the pod's replicas.
+#[must_use]
+pub fn is_reason(line: &str) -> bool {
+    line.starts_with(SERVES_NOBODY)
+}
+
+/// Whether a pod has left its cluster: a scale-down has removed the pod, and its last shard has moved away.
+pub(crate) fn has_left(status: &Status) -> bool {
+    status.pod >= status.plan.pods && status.shards.iter().all(|shard| shard.module == "cluster")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kassa_contract::status::{PlanStatus, ShardStatus};
 
     #[test]
     fn only_a_new_cluster_stops_and_only_for_a_number_that_it_has_never_had() {
@@ -105,6 +122,24 @@ mod tests {
         assert!(!formed.is_failed_by(true, 10_001), "the older cluster knows the founders' numbers");
         assert!(!formed.is_failed_by(false, 10_000 + LASTS_S), "a forgotten pod boots later");
         assert!(!Probation::None.is_failed_by(false, 0) && !Probation::Confirmed.is_failed_by(false, 0));
+    }
+
+    #[test]
+    fn a_pod_has_left_only_once_it_is_unwanted_and_without_shards() {
+        let has_left = |pods, modules: &[&str]| {
+            let shard =
+                |module: &&str| ShardStatus { module: (*module).to_owned(), ..ShardStatus::default() };
+            let plan = PlanStatus { pods, ..PlanStatus::default() };
+            has_left(&Status {
+                pod: 3,
+                plan,
+                shards: modules.iter().map(shard).collect(),
+                ..Status::default()
+            })
+        };
+        assert!(has_left(3, &["cluster"]));
+        assert!(!has_left(3, &["cluster", "stock"]), "the pod is still leaving");
+        assert!(!has_left(4, &["cluster"]), "the pod has just joined");
     }
 
     #[test]

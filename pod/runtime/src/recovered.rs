@@ -1,6 +1,7 @@
 //! Reads a pod's log back into its node, before the event loop starts.
 
 use super::clock::Clock;
+use super::probation;
 use super::stores::Stores;
 use kassa_contract::zone::Zone;
 use kassa_node::Node;
@@ -86,6 +87,12 @@ impl Recovered {
     #[must_use]
     pub fn named_voters(&self) -> Vec<PodId> {
         self.node.named_voters()
+    }
+
+    /// Whether this pod has left its cluster, according to the data on its disk.
+    #[must_use]
+    pub fn has_left(&self) -> bool {
+        probation::has_left(&self.node.status())
     }
 
     /// Sets the zone in which this pod runs.

@@ -37,6 +37,27 @@ fn ask(address: SocketAddr, request: &[u8]) -> Response {
 }
 
 #[test]
+fn no_cache_may_keep_an_answer_about_the_shop() {
+    let shop = shop();
+    let item = shop.item("1", 3);
+    let paths = [
+        &format!("/v1/items/{item}"),
+        &format!("/stock/find/{item}"),
+        "/v1/items/none",
+        "/v1/events",
+        "/readyz",
+    ];
+    for address in shop.pods.iter().copied().chain(shop.proxy) {
+        for path in paths {
+            let response = Conn::open(address).request("GET", path, None);
+            assert_eq!(response.header("cache-control"), Some("no-store"), "{path} at {address}");
+        }
+        let page = ask(address, b"HEAD /docs HTTP/1.1\r\nHost: x\r\n\r\n");
+        assert_eq!(page.header("cache-control"), Some("no-cache"), "a browser may keep a page");
+    }
+}
+
+#[test]
 #[expect(clippy::too_many_lines, reason = "a line for each case")]
 fn a_pod_and_nginx_give_the_same_answer() {
     let shop = shop();

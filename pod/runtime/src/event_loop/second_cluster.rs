@@ -1,6 +1,7 @@
 //! Carries out the stop of a cluster that has failed its [probation](crate::probation).
 //!
-//! The pod keeps running, and only turns clients away. So it can tell each peer that connects, also one that was down.
+//! The pod keeps running, and only turns shops away. So it can tell each peer that connects, also one that was down, and an
+//! operator can still export the orders.
 
 use super::EventLoop;
 use crate::clock::wall;
@@ -13,7 +14,7 @@ use tracing::error;
 impl EventLoop {
     pub(super) fn judge_foreign_peers(&mut self) {
         let fails = |pod: &PodId| self.probation.is_failed_by(self.links.is_known(*pod), wall().0 / 1_000);
-        if let Some(pod) = self.links.foreign().into_iter().find(fails) {
+        if let Some(pod) = self.links.foreign_members().into_iter().find(fails) {
             self.fail_probation(pod);
         }
     }
@@ -24,12 +25,11 @@ impl EventLoop {
             return;
         }
         self.probation = Probation::Failed(by);
-        self.handle.readiness().stand_aside(true);
+        self.close_to_shops_if_stopped();
         self.node.peers().into_iter().for_each(|peer| self.tell_of_failed_probation(peer));
         if let Err(error) = self.probation.write(&self.path) {
             self.fail(&error.to_string());
         }
-        self.log_failed_probation();
     }
 
     pub(super) fn tell_of_failed_probation(&mut self, peer: PodId) {
@@ -39,8 +39,12 @@ impl EventLoop {
         }
     }
 
-    pub(super) fn log_failed_probation(&self) {
-        self.failed_probation().inspect(|why| error!("{why}"));
+    /// Turns shops away and says why, if this pod's cluster has stopped.
+    pub(super) fn close_to_shops_if_stopped(&self) {
+        if let Some(why) = self.failed_probation() {
+            error!("{why}");
+            self.handle.readiness().close_to_shops(why);
+        }
     }
 
     /// Why this pod serves nobody, if its cluster has stopped.

@@ -13,8 +13,8 @@ use futures_util::future::join_all;
 use kassa_contract::status::ShardStatus;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
-use kassa_runtime::Handle;
 use kassa_runtime::metrics::PodMetrics;
+use kassa_runtime::{Handle, probation};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -66,9 +66,12 @@ async fn look_at(pod: PodId, up: bool, figures: &PodMetrics, cluster: &Cluster) 
         (true, true) => Peer::Stopping,
         (false, true) => Peer::Stopped,
         (false, false) => Peer::Down,
-        // Ask the other pod, because only that pod knows whether all its replicas have caught up.
+        // Ask the other pod, because only that pod knows whether all its replicas have caught up. The pods of a
+        // stopped cluster are never ready, though their replicas work.
         (true, false) => match cluster.report(pod).await {
-            Some(report) if report.status.not_ready.is_empty() => Peer::Ready,
+            Some(report) if report.status.not_ready.iter().all(|why| probation::is_reason(why)) => {
+                Peer::Ready
+            }
             Some(_) | None => Peer::NotReady,
         },
     }

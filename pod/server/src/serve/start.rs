@@ -7,7 +7,8 @@
 //! 4. Hold a roll call: ask the other pods whether this disk has lost writes that they know of.
 //! 5. Start the links and the event loop.
 
-use super::directory::{OpenDirectory, identity_failure};
+use super::advice;
+use super::directory::OpenDirectory;
 use super::memory::Limits;
 use super::terms;
 use crate::config::Config;
@@ -33,7 +34,6 @@ use kassa_runtime::faults::Faults;
 use kassa_runtime::handle::Event;
 use kassa_runtime::probation::Probation;
 use kassa_runtime::recovered::Recovered;
-use kassa_runtime::stores::lacks_room;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -87,13 +87,15 @@ impl Start {
             );
         }
         let founding_level = Level::of_founders(formed.disks.values());
-        pod.identity.mark(&config.data, founding_level).map_err(identity_failure)?;
+        pod.identity
+            .mark(&config.data, founding_level)
+            .map_err(|error| advice::of_identity(config, error))?;
         let (node_config, clock) = (node_config(config, &formed, self.limits.node), self.handle.clock());
         let mut recovered =
             tokio::task::spawn_blocking(move || Recovered::read(node_config, pod.stores, &clock))
                 .await
                 .context("the pod's logs could not be read back")?
-                .map_err(|error| fail::refused(error.to_string()))?;
+                .map_err(|error| advice::damaged(config, error))?;
         failpoint::hit("start.recovered");
         recovered.set_zone(config.zone.clone());
         let (replaced, is_replaced) = recovered.replaced();
@@ -101,8 +103,13 @@ impl Start {
             let why = Refusal::Replaced { pod: hello.pod, disk: hello.disk };
             return Err(fail::refused(why.to_string()).into());
         }
+        let has_left = recovered.has_left();
         let hello = Hello {
-            terms: hello.terms.at(pod.identity.level).with_voters(&recovered.named_voters()),
+            terms: hello
+                .terms
+                .at(pod.identity.level)
+                .having_left(has_left)
+                .with_voters(&recovered.named_voters()),
             formed: Some(Formed { replaced, ..formed }),
             timelines: recovered.timelines(),
             ..hello
@@ -110,9 +117,9 @@ impl Start {
         let heard = self.call_the_roll(&hello, &recovered.peers()).await?;
         // Record the cluster's level on the disk before any link starts. A pod that joins an upgraded cluster may store data in
         // that level's formats as soon as a message arrives.
-        pod.identity.mark(&config.data, heard.level).map_err(identity_failure)?;
+        pod.identity.mark(&config.data, heard.level).map_err(|error| advice::of_identity(config, error))?;
         let timelines = recovered.take_part(self.handle.clock().now(), &heard.timelines);
-        let terms = hello.terms.at(pod.identity.level);
+        let terms = hello.terms.at(pod.identity.level).having_left(has_left);
         let hello = Hello { terms, formed: heard.formed, timelines, takes_part: true, ..hello };
 
         let Self { config, handle, inbox, fabric, network, faults, .. } = self;
@@ -136,7 +143,7 @@ impl Start {
             self.record(Probation::Since(wall().0 / 1_000))?;
         }
         identity.formed = Some(formed.clone());
-        identity.persist(&config.data).map_err(identity_failure)?;
+        identity.persist(&config.data).map_err(|error| advice::of_identity(config, error))?;
         failpoint::hit("start.formed");
         info!(cluster = %formed.cluster, "{}", formed.news(config.pod));
         Ok(formed)
@@ -144,9 +151,7 @@ impl Start {
 
     fn record(&self, probation: Probation) -> Result<(), fail::Failure> {
         let data = &self.config.data;
-        probation
-            .write(data)
-            .map_err(|error| fail::disk(format!("{}: {error}", data.display()), lacks_room(&error)))
+        probation.write(data).map_err(|error| advice::of_io(data, &error))
     }
 
     /// Asks the other pods whether this disk has lost writes that they know of, as when it was restored from an old copy. If so,
@@ -160,7 +165,11 @@ impl Start {
         let heard = meet(&self.fabric, roll_call, network, report(&self.handle)).await;
         Ok(heard.map_err(|why| {
             identity::refuse(&self.config.data, &why.to_string());
-            fail::refused(why.to_string())
+            if matches!(why, Refusal::Older { .. }) {
+                advice::damaged(&self.config, why)
+            } else {
+                fail::refused(why.to_string())
+            }
         })?)
     }
 }

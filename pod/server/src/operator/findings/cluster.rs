@@ -32,8 +32,12 @@ pub fn of_statuses(statuses: &[&Status], now_s: u64) -> Vec<Finding> {
     by_kind.into_iter().flat_map(|(kind, seen)| seen.into_iter().map(move |what| kind.found(what))).collect()
 }
 
+/// Reports the pods of another cluster. A pod that had left its cluster is also listed as refused, with better advice, and is
+/// left to [`refused`].
 fn foreign(statuses: &[&Status]) -> Vec<String> {
-    let pods: BTreeSet<u8> = statuses.iter().flat_map(|status| &status.foreign).copied().collect_tree();
+    let is_refused = |pod: &u8| statuses.iter().flat_map(|status| &status.refused).any(|it| it.pod == *pod);
+    let pods = statuses.iter().flat_map(|status| &status.foreign).copied();
+    let pods: BTreeSet<u8> = pods.filter(|pod| !is_refused(pod)).collect_tree();
     pods.iter().map(|pod| format!("pod {pod} belongs to another cluster, which has other data")).collect()
 }
 

@@ -88,7 +88,7 @@ kinds! {
     PodLate: "Its messages reach other pods, so it is not down. It is overloaded, or has paused just now.",
         "Ask again. If it stays, check the processor and the disk of its machine.";
     OtherCluster = -2: "Two clusters share these addresses. A customer who reaches the other one sees other orders and other stock.",
-        "Find out which cluster has the shop's data. Move the other pods' data away, and start them with `cluster.join_only = true`.";
+        "Find out with `kassa export orders` which cluster has the shop's orders. Move the other pods' data away, and start them with `cluster.join_only = true`.";
     NoQuorum = -1: "Waiting and `kassa replace` do not help: too many members of these shards have lost their disks.",
         "If a disk was merely not mounted, give it back to its pod. Otherwise restore a backup, or see `kassa recover --help`.";
 }

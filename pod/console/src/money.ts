@@ -4,7 +4,7 @@ import { byId, count, make, onSubmit, say } from "./dom";
 import { isolate } from "./text";
 import { openOrder } from "./lookup";
 import { request } from "./server";
-import type { Entry, Page, Today } from "./types";
+import type { Amounts, Entry, Page, Today } from "./types";
 
 const EVENTS_SHOWN = 8;
 /** If more than these have come within a second, the page skips to the present. */
@@ -82,13 +82,24 @@ async function showEvents() {
   byId("no-events").hidden = rows.children.length > 0;
 }
 
+/** One amount of the day in each currency that has any, such as "54.9 EUR + 3.9 GBP". */
+function inEachCurrency(today: Today, field: keyof Amounts) {
+  const named = (today.currencies ?? []).filter((sums) => sums[field] !== "0").map((sums) => `${grouped(sums[field] ?? "0")} ${sums.currency}`);
+  const unnamed = grouped(today[field] ?? "0");
+  // The sum of the voids never stops counting.
+  const atLeast = today.exact || field === "voided" ? "" : "at least ";
+  if (!named.length) return atLeast + unnamed;
+  return (unnamed === "0" ? named : [...named, `${atLeast}${unnamed} without a currency`]).join(" + ");
+}
+
 async function showToday() {
-  const { sales, sold, refunds, refunded, voided = "0", exact } = await get<Today>("ledger/today");
-  const atLeast = exact ? "" : "at least ";
-  say(byId("today-sold"), atLeast + grouped(sold));
+  const today = await get<Today>("ledger/today");
+  const { sales, refunds } = today;
+  say(byId("today-sold"), inEachCurrency(today, "sold"));
   say(byId("today-sales"), `sold in ${count(sales)} ${sales === 1 ? "checkout" : "checkouts"}`);
-  say(byId("today-refunded"), atLeast + grouped(refunded));
-  const voids = voided === "0" ? "" : `, less ${grouped(voided)} voided`;
+  say(byId("today-refunded"), inEachCurrency(today, "refunded"));
+  const voided = inEachCurrency(today, "voided");
+  const voids = voided === "0" ? "" : `, less ${voided} voided`;
   say(byId("today-refunds"), `refunded in ${count(refunds)} ${refunds === 1 ? "refund" : "refunds"}${voids}`);
 }
 

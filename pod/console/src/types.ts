@@ -61,7 +61,16 @@ export interface Trace {
 
 // The ledger. The other side is core/books/src/shapes.rs, and pod/server/src/operator/ledger.rs.
 
-export interface Today { sales: number; sold: string; refunds: number; refunded: string; voided?: string; exact: boolean }
+export interface Amounts { sold: string; refunded: string; voided?: string }
+
+/** The counts cover all currencies, and the amounts only money that names no currency. */
+export interface Today extends Amounts {
+  sales: number;
+  refunds: number;
+  exact: boolean;
+  /** Missing once the pod behind an open page has gone back to an older release. */
+  currencies?: (Amounts & { currency: string })[];
+}
 
 export interface Entry {
   kind: string;

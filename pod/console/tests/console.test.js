@@ -151,6 +151,25 @@ test("a card order shows its total, a small debit its sign, and an order of /v1 
   await lookUp("order", ref);
 });
 
+test("today's sums show each currency", async () => {
+  const send = async (method, path, body) => {
+    const answer = await fetch(`http://127.0.0.1:${PORT}/v1/customers/traveller/orders/${path}`, { method, body: JSON.stringify(body) });
+    assert.equal(answer.status, 200, path);
+  };
+  // The sums begin again at midnight.
+  const day = () => new Date().getUTCDate();
+  const firstDay = day();
+  const showsToday = (selector, text) => shows(page, selector, text).catch((error) => assert.notEqual(day(), firstDay, error));
+  for (const [id, currency, unit_price] of [["1", "GBP", "3.90"], ["2", "EUR", "1200"], ["3", undefined, "2"]]) {
+    await send("PUT", id, { lines: [{ sku: "POST", quantity: 1, unit_price, stock: false }], currency, payment: "external" });
+  }
+  await send("PUT", "2/refunds/r1", { amount: "7.25", settled: true, reason: "dispute" });
+  await send("POST", "2/refunds/r1/void", { reason: "won" });
+  await showsToday("#today-sold", /^1,200 EUR \+ 3\.9 GBP \+ [\d,.]+ without a currency$/);
+  await showsToday("#today-refunded", /^7\.25 EUR( \+ [\d,.]+ without a currency)?$/);
+  await showsToday("#today-refunds", /, less 7\.25 EUR voided$/);
+});
+
 test("right-to-left ids keep their quantities in kassa's own sentences", async () => {
   const send = async (method, path, body) => (await fetch(`http://127.0.0.1:${PORT}/${path}`, { method, body })).json();
   const { order_id } = await send("POST", "orders/create/anybody");

@@ -116,6 +116,46 @@ fn a_period_has_its_tax_and_references_and_a_sum_that_overflows_says_so() {
 }
 
 #[test]
+fn the_sums_of_today_have_each_currency() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS]);
+    let _pods = plan.start_all();
+    let today = || serde_json::from_str::<Value>(&good(plan.operator(0), "GET", "/ledger/today")).unwrap();
+    let write = |method: &str, path: &str, body: Value| {
+        let head = format!("{method} /v1/customers/{path} HTTP/1.1\r\nHost: localhost\r\n");
+        let answer = exchange(plan.http(0), &head, body.to_string().as_bytes());
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    };
+    let before = today();
+    assert_eq!(before["currencies"], json!([]));
+
+    for (customer, currency, price) in [
+        ("ann", Some("GBP"), "3.9"),
+        ("bob", Some("EUR"), "7.25"),
+        ("cy", Some("EUR"), "4"),
+        ("di", None, "2"),
+    ] {
+        let lines = json!([{"sku": "fee", "stock": false, "quantity": 1, "unit_price": price}]);
+        let order = json!({"lines": lines, "currency": currency, "payment": "external"});
+        write("PUT", &format!("{customer}/orders/1"), order);
+    }
+    write("PUT", "bob/orders/1/refunds/1", json!({"amount": "1.5", "reason": "late"}));
+    write("PUT", "bob/orders/1/refunds/2", json!({"settled": true, "amount": "5", "reason": "dispute"}));
+    write("POST", "bob/orders/1/refunds/2/void", json!({"reason": "won"}));
+
+    let after = today();
+    let expected = json!({
+        "time": after["time"], "sales": 4, "sold": "2", "refunds": 2, "refunded": "0", "voided": "0", "exact": true,
+        "currencies": [
+            {"currency": "EUR", "sold": "11.25", "refunded": "6.5", "voided": "5"},
+            {"currency": "GBP", "sold": "3.9", "refunded": "0", "voided": "0"},
+        ],
+    });
+    let [first_day, last_day] = [&before, &after].map(|sums| &sums["time"].as_str().unwrap()[..10]);
+    assert!(after == expected || first_day != last_day, "{after}");
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "a release build has no deliberate breaks")]
 fn the_audit_names_an_item_that_has_lost_a_unit() {
     let dir = scratch();

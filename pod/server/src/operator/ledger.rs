@@ -10,21 +10,24 @@ use kassa_api::REQUEST_WAIT;
 use kassa_api::problem::{Code, Problem};
 use kassa_api::v1::{Pod, check_ledger, encode_answer, lists};
 use kassa_books::backup::levels;
+use kassa_books::sales::{by_day, voids_by_day};
 use kassa_books::{Cluster, all_shards, report, shapes};
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Op, Outcome, Request};
-use kassa_contract::sales::MoneySum;
+use kassa_contract::sales::SalesByCurrency;
 use kassa_protocols::ids::{OpId, Shard};
 use kassa_runtime::{Handle, clock};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long `/ledger/today` waits for a shard's sales of the day. The wait is short, because the console polls this route often,
 /// and should show at once that a shard does not answer.
 const TODAY_WAIT: Duration = Duration::from_secs(2);
+const DAY_MS: u64 = 86_400_000;
 
 pub fn routes() -> Router<Handle> {
     let mut router = Router::new();
@@ -40,18 +43,45 @@ pub fn routes() -> Router<Handle> {
         .route("/ledger/backed-up/{milliseconds}", post(note_backup))
 }
 
+/// The sums of today in UTC. The counts cover all currencies. The amounts are of money that names no currency, and
+/// `currencies` has the other amounts.
 async fn today(State(handle): State<Handle>) -> Result<Response, Problem> {
-    let (pod, now) = (Pod::new(&handle, TODAY_WAIT)?, clock::wall());
+    let pod = Pod::new(&handle, TODAY_WAIT)?;
+    let now = clock::wall();
+    let level = check_ledger(&handle)?.status.level;
+    let midnights = [now.day(), now.day() + 1].map(|day| LedgerTime(day * DAY_MS));
     let Sales { sales, sold, refunds, refunded } = report::today(&pod, now).await?;
-    let has_voids = check_ledger(&handle)?.status.level >= Level::CORRECTIONS;
-    let voided = if has_voids { report::voided_today(&pod, now).await? } else { MoneySum::default() };
+    let by_currency = if level >= Level::COMMERCE {
+        by_day(&pod, &midnights).await?.days.remove(0)
+    } else {
+        SalesByCurrency::new()
+    };
+    let voids = if level >= Level::CORRECTIONS {
+        voids_by_day(&pod, &midnights).await?.days.remove(0)
+    } else {
+        SalesByCurrency::new()
+    };
+    let voided = voids.get(&None).map(|sums| sums.refunds).unwrap_or_default();
     // A sum stops counting at the largest amount.
     let exact = sold.max(refunded) < Money::MAX;
     let sums = json!({
         "time": shapes::time(now), "sales": sales, "sold": sold.to_string(), "refunds": refunds, "refunded": refunded.to_string(),
-        "voided": voided.to_string(), "exact": exact,
+        "voided": voided.to_string(), "exact": exact, "currencies": named_currencies(&by_currency, &voids),
     });
     Ok(Json(sums).into_response())
+}
+
+/// The amounts of each named currency that had a sale, a refund or a void.
+fn named_currencies(sales: &SalesByCurrency, voids: &SalesByCurrency) -> Vec<Value> {
+    let currencies: BTreeSet<_> = sales.keys().chain(voids.keys()).flatten().copied().collect();
+    let amounts = currencies.into_iter().map(|currency| {
+        let [sums, voided] = [sales, voids].map(|it| it.get(&Some(currency)).copied().unwrap_or_default());
+        json!({
+            "currency": currency.to_string(), "sold": sums.sales.to_string(), "refunded": sums.refunds.to_string(),
+            "voided": voided.refunds.to_string(),
+        })
+    });
+    amounts.collect()
 }
 
 async fn cut(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {

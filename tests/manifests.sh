@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Renders the manifests in k8s/ and checks them against the schemas of Kubernetes, which a PyPI package carries. Then it
 # checks that they apply over each release, and that the steps to update, stop, restore and remove kassa keep what they should.
-# It needs `jq`.
+# It also checks the systemd unit. It needs `jq` and `systemd-analyze`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -41,6 +41,13 @@ for overlay in k8s/base k8s/overlays/* "$work/monitored"; do
 done
 
 fail() { echo "$*"; exit 1; }
+
+# systemd wants the unit's program to exist. It only warns of a wrong key or value, so any output counts as a failure.
+sed 's|^ExecStart=/usr/local/bin/kassa |ExecStart=/bin/true |' packaging/kassa.service >"$work/kassa.service"
+if ! said=$(systemd-analyze verify --recursive-errors=no "$work/kassa.service" 2>&1) || [ -n "$said" ]; then
+  fail "packaging/kassa.service: $said"
+fi
+
 # Manifests as a JSON list. This needs no cluster.
 as_json() { kubectl patch --local --filename - --type merge --patch '{}' --output json | jq --slurp .; }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Packs the static binary as the npm package `kassa-linux-CPU`. Its command is the binary itself, so it needs no
-# install script, and no launcher stands between the binary and its signals or its exit code.
+# install script. `npx` and pnpm add a launcher, which keeps TERM from the binary: see docs/internals/releasing.md.
 #   npm.sh TREE VERSION ARCH OUT    TREE has kassa, LICENSE-* and licenses/
 set -euo pipefail
 tree=${1:?} version=${2:?} arch=${3:?} out=$(realpath "${4:?}")

@@ -100,7 +100,10 @@ test("a new refund is paid while the feed's cursor is far behind", async (t) => 
   const { stripe, load, run } = await openShop(t);
   const cards = load();
   const listEvents = cards.kassa.listEvents.bind(cards.kassa);
-  const endless = { page: async () => ({ data: [], cursor: "behind", has_more: true }) };
+  // As after an import, even the events at the cursor are recent.
+  const endless = {
+    page: async () => ({ data: [{ time: new Date().toISOString(), data: {} }], cursor: "behind", has_more: true }),
+  };
   t.mock.method(cards.kassa, "listEvents", (...[query, options]: Parameters<typeof listEvents>) =>
     query?.from || (query?.cursor ?? "behind") !== "behind" ? listEvents(query, options) : endless,
   );

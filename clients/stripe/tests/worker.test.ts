@@ -135,7 +135,7 @@ describe("the page for staff", () => {
       "Next step: ",
       `Amount 3.00 EUR Order 1 Customer ${order.customer} Ref ${order.ref}`,
       "At Stripe Charged 8.00 EUR − Refunded 0.00 EUR − Withdrawn by disputes 1.00 EUR = Kept from the card 7.00 EUR",
-      "In kassa Total 10.00 EUR − Refunded 4.00 EUR − Paid from the wallet 2.00 EUR + Refunded to the wallet 0.00 EUR = Kept from the card 4.00 EUR",
+      "In kassa Total 10.00 EUR − Refunded 4.00 EUR − Paid from the wallet 2.00 EUR + Refunded to the wallet 0.00 EUR = The card&#39;s part 4.00 EUR",
     ]) {
       assert.ok(textOf(page).includes(part), `${part}\n${textOf(page)}`);
     }

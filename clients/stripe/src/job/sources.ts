@@ -25,8 +25,10 @@ const MONEY_EVENTS = [
 const MATTER_EVENTS = ["kassa.order.shipped", "kassa.order.released", "kassa.order.expired"] as const;
 /** The most that each system allows. */
 const [KASSA_PAGE, STRIPE_PAGE] = [1000, 100];
-/** While the feed's cursor is further behind than this, a second reader looks for the refunds since then. */
+/** While the feed's cursor is behind, a second reader looks for refunds. It starts at most this far back. */
 const AHEAD_MS = 30_000;
+/** How long the second reader may hold up the other sources. */
+const AHEAD_TURN_MS = 2000;
 /** An event may show up in Stripe's list after a newer one, so each listing starts this much before the newest known event. */
 const OVERLAP_SECONDS = 300;
 /** Stripe lists the events of 30 days. */
@@ -46,7 +48,9 @@ export class Sources {
   /** What has happened before this time is old work: the start of the job, or about the end of its last run. */
   readonly #newSinceMs: number;
   /** The second reader of the feed. It needs no saving, since the feed's cursor passes the same events later. */
-  #ahead?: { from: string } | { cursor: string | null };
+  #aheadCursor?: string | null;
+  /** When the feed's cursor was last at the end. The second reader need not repeat what came before. */
+  #caughtUpAtMs = 0;
   /** Stripe lists the newest event first, so the state moves on only after the last page. */
   #listing?: { startedAtMs: number; after?: string; recent: StripeEvents };
 
@@ -65,9 +69,8 @@ export class Sources {
       if (page.truncated) state.sweep = {};
       this.#addEvents(page.data);
       state.feedCursor = page.cursor ?? undefined;
-      const newest = page.data.at(-1);
-      if (page.has_more && (!newest || hasWaited(Date.parse(newest.time), AHEAD_MS))) await this.#readAhead(signal);
-      else this.#ahead = undefined;
+      if (page.has_more) await this.#readAhead(signal);
+      else [this.#caughtUpAtMs, this.#aheadCursor] = [Date.now(), undefined];
       return page.has_more;
     } catch (error) {
       if (!isRefused(error, "cursor_expired")) throw error;
@@ -80,15 +83,21 @@ export class Sources {
   }
 
   async #readAhead(signal?: AbortSignal): Promise<void> {
-    this.#ahead ??= { from: new Date(Date.now() - AHEAD_MS).toISOString() };
-    const query = { ...this.#ahead, type: [...REFUND_EVENTS], limit: KASSA_PAGE };
+    const startMs = Date.now();
+    const from = new Date(Math.max(this.#caughtUpAtMs, startMs - AHEAD_MS)).toISOString();
+    const start = this.#aheadCursor ? { cursor: this.#aheadCursor } : { from };
+    const query = { ...start, type: [...REFUND_EVENTS], limit: KASSA_PAGE };
     try {
-      const page = await this.#systems.kassa.listEvents(query, { signal, retryMs: 0 }).page({ maxRequests: 1 });
-      this.#addEvents(page.data);
-      this.#ahead = { cursor: page.cursor };
+      for await (const { data, cursor } of this.#systems.kassa.listEvents(query, { signal, retryMs: 0 }).pages()) {
+        this.#addEvents(data);
+        // While a shard is down, the pages never end.
+        if (cursor === this.#aheadCursor) return;
+        this.#aheadCursor = cursor;
+        if (hasWaited(startMs, AHEAD_TURN_MS)) return;
+      }
     } catch {
       // A start at a time needs all shards. The feed's own cursor does not, and reports any lasting failure.
-      this.#ahead = undefined;
+      this.#aheadCursor = undefined;
     }
   }
 

@@ -64,8 +64,8 @@ export const signInPage = (notice?: string): Html =>
     ${noticeOf(notice)}
     <form method="post">
       <p><label for="secret">Secret</label><br>
-        <input id="secret" name="secret" type="password" autocomplete="current-password" required autofocus>
-        <button>Sign in</button></p>
+        <input id="secret" name="secret" type="password" autocomplete="current-password" required autofocus></p>
+      <button>Sign in</button>
     </form>
     <p>Whoever runs the shop's servers has it, as KASSA_STRIPE_SECRET.</p>`);
 
@@ -87,7 +87,7 @@ export function listPage({ matters, health, page: wanted, token, notice }: List)
   const link = (to: number, label: string) =>
     to >= 1 && to <= pages ? html`<a href="?page=${to}">${label}</a>` : html`<span></span>`;
   const count = matters.length === 1 ? "1 matter" : `${matters.length} matters, oldest first`;
-  const summary = `${count}. A matter leaves the list once kassa and Stripe show that it is put right. Dismiss only hides a matter, moves no money, and cannot be undone.`;
+  const summary = `${count}. Most leave the list by themselves once they are put right. Dismiss only hides a matter, moves no money, and cannot be undone.`;
   return layout(html`<header><h1>Payments that need a person</h1>${button("sign-out", "", "Sign out")}</header>
     ${noticeOf(notice)}
     ${noticeOf(health.failing.length > 0 && `This list may be out of date: the worker cannot ${health.failing.join(", or ")}. Tell whoever runs it.`)}
@@ -136,10 +136,12 @@ function figuresOf({ figures, currency }: ListedMatter): Html {
       ["Refunded to the wallet", 1, kassa.wallet.refunded],
     );
   }
-  return html`<div class="figures">${tableOf("At Stripe", atStripe, currency)}${tableOf("In kassa", inKassa, currency)}</div>`;
+  // The order may be unpaid, or paid by another payment, so its sum does not say what the shop has got.
+  return html`<div class="figures">${tableOf("At Stripe", atStripe, "Kept from the card", currency)}
+    ${tableOf("In kassa", inKassa, "The card's part", currency)}</div>`;
 }
 
-function tableOf(caption: string, terms: Term[] | null, currency: string | null): Html {
+function tableOf(caption: string, terms: Term[] | null, result: string, currency: string | null): Html {
   if (!terms) return html`<p><strong>${caption}</strong><br>No figures.</p>`;
   const decimals = Math.max(...terms.map(([, , amount]) => decimalsOf(amount)));
   const units = terms.reduce((sum, [, sign, amount]) => sum + sign * Math.round(Number(amount) * 10 ** decimals), 0);
@@ -147,7 +149,7 @@ function tableOf(caption: string, terms: Term[] | null, currency: string | null)
     html`<tr><th scope="row">${label}</th><td>${moneyOf(amount, currency)}</td></tr>`;
   return html`<table><caption>${caption}</caption>
     <tbody>${terms.map(([label, sign, amount], n) => row(n === 0 ? label : `${sign < 0 ? "−" : "+"} ${label}`, amount))}</tbody>
-    <tfoot>${row("= Kept from the card", (units / 10 ** decimals).toFixed(decimals))}</tfoot></table>`;
+    <tfoot>${row(`= ${result}`, (units / 10 ** decimals).toFixed(decimals))}</tfoot></table>`;
 }
 
 const decimalsOf = (amount: string) => amount.split(".")[1]?.length ?? 0;

@@ -4,7 +4,7 @@ import { verifyKassa, verifyStripe } from "./access.js";
 import { Reconciler } from "./job/reconciler.js";
 import type { ListedMatter } from "./job/state.js";
 import { checkSettings, type Settings, SetupError } from "./settings.js";
-import type { Settlement } from "./settle/payments.js";
+import type { Settlement } from "./settle/outcomes.js";
 import { connectToStripe, isPaymentId } from "./stripe.js";
 import { escapeInvisible, messageOf } from "./text.js";
 import { type Refusal, Webhook } from "./webhook.js";
@@ -33,7 +33,7 @@ export class KassaStripe {
     this.stripe = connectToStripe(settings.stripeKey, settings.stripeUrl);
     const log = (line: string) => (settings.log ?? console.error)(escapeInvisible(line));
     this.#reconciler = new Reconciler(
-      { kassa: this.kassa, stripe: this.stripe, orders: settings.orders, log },
+      { kassa: this.kassa, stripe: this.stripe, orders: settings.orders, cluster: settings.cluster, log },
       settings,
     );
     this.#webhook = new Webhook(this.stripe, settings.webhookSecret, (payment) => this.settle(payment), log);

@@ -18,6 +18,8 @@ export interface Settings {
   kassaToken?: string;
   /** `KASSA_STRIPE_ORDERS`: the `metadata` that marks the orders to settle. `{}` means all orders. */
   orders: Record<string, string>;
+  /** `KASSA_STRIPE_CLUSTER`: this cluster's name. A payment with another name as `metadata.kassa_cluster` is left alone. */
+  cluster?: string;
   /** `STRIPE_SECRET_KEY` */
   stripeKey: string;
   /** `STRIPE_WEBHOOK_SECRET` */
@@ -44,6 +46,7 @@ export function settingsFromEnv(env: Variables = process.env): Settings {
     kassaUrl: (env.KASSA_URL || "http://127.0.0.1:7900").split(",").map((url) => url.trim()),
     kassaToken: env.KASSA_TOKEN || undefined,
     orders: parseOrders(env.KASSA_STRIPE_ORDERS ?? ""),
+    cluster: env.KASSA_STRIPE_CLUSTER || undefined,
     stripeKey: env.STRIPE_SECRET_KEY ?? "",
     webhookSecret: env.STRIPE_WEBHOOK_SECRET ?? "",
     stripeUrl: env.STRIPE_URL || undefined,
@@ -82,6 +85,12 @@ export function checkSettings(settings: Settings): void {
   }
   if (typeof settings.orders !== "object" || settings.orders === null) {
     throw new SetupError('`orders` must be the metadata of the orders to settle, such as { channel: "web" }.');
+  }
+  // A stray space would make the worker ignore all its own payments. Stripe allows 500 characters in a value of metadata.
+  if (settings.cluster && !/^\S(.{0,498}\S)?$/u.test(settings.cluster)) {
+    throw new SetupError(
+      "KASSA_STRIPE_CLUSTER must be one line of at most 500 characters, without a space at either end.",
+    );
   }
   checkStripeUrl(stripeUrl);
   const waits = { RECONCILE_SECONDS: reconcileSeconds, STRIPE_POLL_SECONDS: stripePollSeconds };

@@ -28,11 +28,12 @@ export const hasFailed = ({ status }: Stripe.Refund): boolean => status === "fai
 
 /**
  * The events after which a payment may need work. The webhook gets them, and the job lists them in case a webhook is lost.
- * `payment_intent.payment_failed` needs nothing: the hold stays, since the customer may try another card.
+ * `payment_intent.payment_failed` matters only if the order is already paid. A hold stays, since the customer may try another card.
  */
 export const EVENT_TYPES: Stripe.Event.Type[] = [
   "payment_intent.amount_capturable_updated",
   "payment_intent.canceled",
+  "payment_intent.payment_failed",
   "payment_intent.succeeded",
   "refund.created",
   "refund.failed",

@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import checkout
 import disputes
 import faults
 import payments
@@ -70,7 +71,7 @@ def patch_localstripe() -> None:
     Event._api_list_all = staticmethod(list_events)
     # localstripe would write all its data to a fixed path in /tmp after each change.
     Store.dump_to_disk = lambda _: None
-    app.router.add_routes([*disputes.ROUTES, *refunds.ROUTES, *faults.ROUTES])
+    app.router.add_routes([*checkout.ROUTES, *payments.ROUTES, *disputes.ROUTES, *refunds.ROUTES, *faults.ROUTES])
     app.router.add_post("/_config/forget-keys", forget_keys)
     app.middlewares.insert(0, web.middleware(answer_once))
     app.middlewares.insert(0, web.middleware(check_key))

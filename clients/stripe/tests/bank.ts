@@ -22,6 +22,8 @@ export const breakRules = (...names: string[]) => configure("broken", { names })
 export const failRefund = ({ id }: Stripe.Refund, status = "failed", reason = "unknown") =>
   configure(`refunds/${id}/${status}`, { reason });
 
+export const endDebit = (payment: string, status: "succeeded" | "failed") => configure(`debits/${payment}/${status}`);
+
 /** Returns the id of the dispute. */
 export const inquire = async (payment_intent: string, amount: number): Promise<string> =>
   JSON.parse(await configure("disputes", { payment_intent, amount })).id;

@@ -227,6 +227,9 @@ describe("check", () => {
       ["inquiries"],
       ["units"],
       ["minimum"],
+      ["payment_intent.succeeded"],
+      ["payment_intent.payment_failed"],
+      ["partial captures"],
     ];
     for (const [n, [assumption, attempt]] of Object.entries(ASSUMPTIONS).entries()) {
       for (const name of breaks[n]!) {

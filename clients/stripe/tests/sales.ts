@@ -1,5 +1,6 @@
 // What a shop and its staff do.
 
+import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import type { Order } from "kassa-client/exact";
 import { type Stripe, toStripeAmount } from "../src/index.js";
@@ -43,13 +44,35 @@ export async function authorize(
   return id;
 }
 
-/** A held order of two units for €10, of which the wallet pays €2, and an authorization of the rest. The wallet keeps €3. */
-export async function hold(changes: Partial<Purchase> = {}) {
+/** As with iDEAL, or with Stripe's defaults. */
+export const AUTOMATIC = { capture_method: "automatic" } as const;
+/** Stays `processing` until `endDebit`. */
+export const DEBIT = { ...AUTOMATIC, payment_method: "pm_stand_in_debit" } as const;
+
+/** What the customer does on Checkout's page. Returns the id of the payment, and where the page leads. */
+export async function payAtCheckout({ id, url }: Stripe.Checkout.Session, payment_method = "pm_card_visa") {
+  const answer = await fetch(url!, {
+    method: "POST",
+    body: new URLSearchParams({ payment_method }),
+    redirect: "manual",
+  });
+  assert.equal(answer.status, 303, await answer.text());
+  const { payment_intent } = await stripe.checkout.sessions.retrieve(id);
+  return { payment: payment_intent as string, location: answer.headers.get("Location")! };
+}
+
+/** A held order of two units for €10, of which the wallet pays €2. The wallet keeps €3. */
+export async function placeHold(changes: Partial<Purchase> = {}) {
   const [sku, customer] = [`Mug ${randomUUID()}`, randomUUID()];
   await Promise.all([addItem(sku, "5", 2), topUp(customer, "5")]);
   const purchase = { ...TERMS, lines: [{ sku, quantity: 2 }], wallet_amount: "2", ...changes };
-  const order = await kassa.placeOrder(customer, "1", purchase);
-  return { sku, customer, order, payment: await authorize(order) };
+  return { sku, customer, order: await kassa.placeOrder(customer, "1", purchase) };
+}
+
+/** Such a hold, and an authorization of the rest. */
+export async function hold(changes: Partial<Purchase> = {}) {
+  const sale = await placeHold(changes);
+  return { ...sale, payment: await authorize(sale.order) };
 }
 
 export const ship = ({ ref }: Order) => kassa.shipOrderByRef(ref, "parcel");

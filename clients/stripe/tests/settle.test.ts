@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { createHash, randomUUID } from "node:crypto";
 import { describe, test } from "node:test";
-import type { Order } from "kassa-client/exact";
-import { KassaStripe, Stripe, settingsFromEnv } from "../src/index.js";
+import { Stripe } from "../src/index.js";
 import { advanceDispute, chargeBack, failRefund, forgetKeys, inquire } from "./bank.js";
 import {
   authorize,
   balanceOf,
   cardRefunds,
   hold,
+  placeHold,
   refund,
   refundInDashboard,
   refundsAtStripe,
@@ -20,34 +20,20 @@ import {
   topUp,
   voidRefund,
 } from "./sales.js";
-import { eventually, kassa, standIn, stripe, variablesWith } from "./setup.js";
+import { capture, cards, ONE_UNIT, recordsOf, settle, textOf } from "./settling.js";
+import { eventually, kassa, standIn, stripe } from "./setup.js";
 
-const open = () => new KassaStripe({ ...settingsFromEnv(variablesWith()), log() {} });
-const cards = open();
-const capture = ({ ref }: Order, reference?: string) => kassa.captureOrderByRef(ref, { reference });
-const ONE_UNIT = { lines: [{ line: 0, quantity: 1 }], unshipped: true };
 const refusal = () =>
   Promise.reject(new Stripe.errors.StripeInvalidRequestError({ message: "The balance is too low." }));
-
-/** Settles in two workers at once, one of which remembers nothing. Gives the kind and amount of each matter. */
-async function settle(payment: string): Promise<string[]> {
-  const results = await Promise.all([cards.settle(payment), open().settle(payment)]);
-  assert.deepEqual(results[0], results[1]);
-  return results[0].matters.map(({ kind, amount }) => `${kind} ${amount}`);
-}
-
-const textOf = async (payment: string) =>
-  (await cards.settle(payment)).matters.map(({ problem, next_step }) => `${problem} ${next_step}`).join("\n");
-
-/** Each refund's settled amount, or "voided". */
-const recordsOf = async ({ ref }: Order) =>
-  (await kassa.getOrderByRef(ref)).refunds.map(({ settled_amount, voided }) => (voided ? "voided" : settled_amount));
 
 async function sell(changes?: Parameters<typeof hold>[0]) {
   const sale = await hold(changes);
   assert.deepEqual(await cards.settle(sale.payment), { outcome: "paid", matters: [] });
   return sale;
 }
+
+/** The hold has ended, so a charge cannot capture the order. */
+const endedHold = async () => kassa.releaseOrderByRef((await placeHold()).order.ref);
 
 async function sellAndShip() {
   const sale = await sell();
@@ -98,7 +84,7 @@ describe("a payment", () => {
   });
 
   test("is listed until it is refunded, if it is charged for an order that is unknown or does not name it", async () => {
-    const { order } = await hold();
+    const order = await endedHold();
     for (const kassa_order of [order.ref, "A".repeat(order.ref.length), "no ref\n"]) {
       const payment = await authorize(order, { capture_method: "automatic", metadata: { kassa_order } });
       assert.deepEqual(await settle(payment), ["charge_mismatch 8"]);
@@ -118,7 +104,7 @@ describe("a payment", () => {
   });
 
   test("that does not fit its order is a new matter when its refund fails", async () => {
-    const payment = await authorize((await hold()).order, { capture_method: "automatic" });
+    const payment = await authorize(await endedHold(), { capture_method: "automatic" });
     assert.ok(cards.dismiss((await cards.settle(payment)).matters[0]!.id));
     await failRefund(await refundInDashboard(payment, 800));
     await settle(payment);
@@ -126,13 +112,13 @@ describe("a payment", () => {
   });
 
   test("that does not fit its order stays listed while its refund waits at Stripe", async () => {
-    const payment = await authorize((await hold()).order, { capture_method: "automatic" });
+    const payment = await authorize(await endedHold(), { capture_method: "automatic" });
     await failRefund(await refundInDashboard(payment, 800), "pending", "insufficient_funds");
     assert.deepEqual(await settle(payment), ["refund_pending 8"]);
   });
 
   test("that does not fit its order is a new matter when it is disputed", async () => {
-    const payment = await authorize((await hold()).order, { capture_method: "automatic" });
+    const payment = await authorize(await endedHold(), { capture_method: "automatic" });
     const before = (await cards.settle(payment)).matters[0]!;
     assert.ok(cards.dismiss(before.id));
     await chargeBack(payment, 800);
@@ -287,7 +273,7 @@ describe("a refund in kassa", () => {
 
   test("that staff pay in the dashboard while it waits is not paid again, even if that refund fails", async () => {
     for (const [amount, matters] of [
-      [3, ["refund_unpaid 3"]],
+      [3, ["refund_unpaid 3", "withdrawal_unrecorded 3"]],
       [8, ["refund_unpaid 8", "withdrawal_unrecorded 8"]],
     ] as const) {
       const { order, payment } = await sellAndShip();
@@ -296,8 +282,9 @@ describe("a refund in kassa", () => {
       assert.deepEqual(await settle(payment), matters);
       if (amount === 3) await failRefund(byHand).then(() => settle(payment));
       await voidRefund(order, "waiting");
+      // Unless both refunds are from the same second, each is listed, with a step for debts that may overlap.
       assert.deepEqual(
-        [await settle(payment), await cardRefunds(payment)],
+        [[...new Set(await settle(payment))], await cardRefunds(payment)],
         amount === 3 ? [["refund_owed 3"], []] : [[], [800]],
       );
     }

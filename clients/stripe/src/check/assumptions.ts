@@ -110,11 +110,41 @@ export const ASSUMPTIONS: Record<string, (trial: Trial) => Promise<void>> = {
   async "A payment has a minimum of about €0.50."(trial) {
     await expectRefusal(trial.authorize(undefined, 20), "a payment of €0.20");
   },
+
+  async "Without manual capture, a later confirmation charges in full, which causes payment_intent.succeeded."(trial) {
+    const { id } = await trial.create();
+    await trial.stripe.paymentIntents.confirm(id, { payment_method: "pm_card_visa" });
+    await trial.waitForEvent("payment_intent.succeeded", id);
+    const { amount_received } = await trial.stripe.paymentIntents.retrieve(id);
+    expect(amount_received === AMOUNT, `The payment has received ${amount_received}.`);
+  },
+
+  async "A failed attempt leaves the payment open, and causes payment_intent.payment_failed."(trial) {
+    const { id } = await trial.create();
+    const payment_method = "pm_card_visa_chargeDeclined";
+    await expectRefusal(trial.stripe.paymentIntents.confirm(id, { payment_method }), "a card that it should decline");
+    const { status } = await trial.stripe.paymentIntents.retrieve(id);
+    expect(status === "requires_payment_method", `The payment is ${status}.`);
+    await trial.waitForEvent("payment_intent.payment_failed", id);
+  },
+
+  async "A partial capture shows in amount_received, and makes no refund."(trial) {
+    const { id } = await trial.authorize();
+    const { amount_received } = await trial.stripe.paymentIntents.capture(id, { amount_to_capture: AMOUNT / 2 });
+    const { data } = await trial.stripe.refunds.list({ payment_intent: id });
+    expect(
+      amount_received === AMOUNT / 2 && data.length === 0,
+      `The payment has received ${amount_received}, and has ${data.length} refunds.`,
+    );
+  },
 };
 
 export const NOT_TRIED = [
   "An authorization expires, usually after 7 days, and the payment is then canceled.",
   "A capture that the bank declines gets 402.",
+  "A debit is processing for days, and a failure after its success becomes a dispute.",
+  "Checkout's payment gets only the metadata of payment_intent_data, and leads to its session.",
+  "Checkout's payment can be cancelled only while it is authorized.",
   "An idempotency key is kept for a day, and also repeats a 500.",
   "A failed or canceled refund is never paid later.",
   "A partly won dispute stays lost, and an appeal by itself moves no money.",

@@ -31,19 +31,22 @@ export class Trial {
     private readonly waitMs: number,
   ) {}
 
-  /** `card` is one of Stripe's test cards. */
-  async authorize(card = "pm_card_visa", amount = AMOUNT, currency = "eur"): Promise<Stripe.PaymentIntent> {
+  /** Without `changes`, the payment waits for its confirmation, as with the Payment Element. */
+  async create(changes: Partial<Stripe.PaymentIntentCreateParams> = {}): Promise<Stripe.PaymentIntent> {
     const payment = await this.stripe.paymentIntents.create({
-      amount,
-      currency,
+      amount: AMOUNT,
+      currency: "eur",
       allowed_payment_method_types: ["card"],
-      payment_method: card,
-      capture_method: "manual",
-      confirm: true,
       metadata: { kassa_check: "yes" },
+      ...changes,
     });
     this.#since = payment.created;
     return payment;
+  }
+
+  /** `card` is one of Stripe's test cards. */
+  authorize(card = "pm_card_visa", amount = AMOUNT, currency = "eur"): Promise<Stripe.PaymentIntent> {
+    return this.create({ amount, currency, payment_method: card, capture_method: "manual", confirm: true });
   }
 
   /** Returns the id of the payment. */

@@ -2,8 +2,9 @@
 
 import type { Systems } from "../settle/books.js";
 import { type Finding, type Matter, matterAt, matterOfOrder } from "../settle/matters.js";
-import { type Settlement, settlePayment } from "../settle/payments.js";
-import { paymentOfOrder } from "../settle/strays.js";
+import { paymentOfOrder } from "../settle/orders.js";
+import type { Settlement } from "../settle/outcomes.js";
+import { settlePayment } from "../settle/payments.js";
 import { messageOf, quote } from "../text.js";
 import { type Lane, moreUrgent, Queue, type Subject } from "./queue.js";
 import type { ListedMatter, State } from "./state.js";
@@ -106,7 +107,10 @@ export class Agenda {
   /** After a failure, the next try waits in `lane`. */
   settlePayment(id: string, lane: Lane = "new"): Promise<Settlement> {
     return this.#inTurn(id, lane, async () => {
-      const settlement = await settlePayment(this.#systems, id);
+      // The try is about to fail, so `stuck` stays.
+      const warn = (matters: Matter[]) =>
+        this.#list(id, [...matters, ...(this.#state.matters[id]?.filter(({ kind }) => kind === "stuck") ?? [])]);
+      const settlement = await settlePayment(this.#systems, id, warn);
       // A wrong key or setting hides a payment, and resolves none of its matters.
       this.#list(id, settlement.outcome === "ignored" ? this.#lastingMatters(id) : settlement.matters);
       return settlement;

@@ -42,7 +42,7 @@ export class Reconciler {
     this.#systems = systems;
     this.#feedWaitMs = reconcileSeconds * 1000;
     this.#stripeWaitMs = stripePollSeconds * 1000;
-    const scope = JSON.stringify([systems.orders, stripeKey, stripeUrl]);
+    const scope = JSON.stringify([systems.orders, stripeKey, stripeUrl, ...(systems.cluster ? [systems.cluster] : [])]);
     this.#folder = new StateFolder(stateDir);
     this.#state = this.#folder.load(createHash("sha256").update(scope).digest("hex"));
     this.agenda = new Agenda(systems, this.#state);

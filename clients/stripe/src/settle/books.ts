@@ -14,11 +14,17 @@ export interface Systems {
   stripe: Stripe;
   /** The metadata of the orders to settle. */
   orders: Record<string, string>;
+  /** The name that this cluster's payments have as `metadata.kassa_cluster`. */
+  cluster?: string;
   log(line: string): void;
 }
 
 export const isOurs = ({ orders }: Systems, { metadata }: Order): boolean =>
   Object.entries(orders).every(([key, value]) => metadata[key] === value);
+
+/** A `ref` depends only on the ids of customer and order, so it cannot tell two clusters apart. */
+export const isForeign = ({ cluster }: Systems, metadata: Stripe.Metadata | null): boolean =>
+  Boolean(cluster && metadata?.kassa_cluster && metadata.kassa_cluster !== cluster);
 
 /** Whether `correctOrder` made this record, and so left its tax to kassa's default. */
 export const isAutomatic = ({ id, reference }: Refund): boolean =>
@@ -71,6 +77,11 @@ export class Books {
   /** The settled records of a dispute or a refund, also the voided ones. */
   recordsOf(reference: string): Refund[] {
     return this.order.refunds.filter((record) => record.reference === reference);
+  }
+
+  /** Whether a settled record names no refund or dispute of this payment. */
+  isUnexplained({ settled_amount, reference }: Refund): boolean {
+    return settled_amount !== "0" && ![...this.refunds, ...this.disputes].some(({ id }) => id === reference);
   }
 
   /** A voided record shows amounts of 0, and so adds nothing. */

@@ -4,7 +4,8 @@
 import { isRefused, type Kassa, type Refund } from "kassa-client/exact";
 import { hasFailed } from "../stripe.js";
 import type { Books } from "./books.js";
-import { withdrawalsOf } from "./withdrawals.js";
+import { dueToCard } from "./shortfall.js";
+import { type Withdrawal, withdrawalsOf } from "./withdrawals.js";
 
 /** Also tells our voids from those of staff, so this text must not change. */
 const MONEY_RETURNED = "Stripe has returned the money";
@@ -45,13 +46,24 @@ function* correctionsOf(kassa: Kassa, books: Books): Generator<() => Promise<unk
     const newest = books.recordsOf(id).findLast(({ voided }) => !voided);
     if (newest && books.settledFor(id) > amount) yield voiding(newest, MONEY_RETURNED);
   }
-  for (const { id, amount, reason } of withdrawals) {
+  for (const withdrawal of withdrawals) {
+    const { id, amount, reason } = withdrawal;
     const part = Math.min(amount - books.settledFor(id), books.leftToSettle());
-    if (part <= 0 || isLeftToStaff(books, id)) continue;
+    if (part <= 0 || isLeftToStaff(books, id) || doublesOf(books, withdrawal).length > 0) continue;
     const refund = { settled: true, amount: books.toKassa(part), reference: id, reason, if_version };
     // A withdrawal is recorded again if its amount changes, so each record needs an id of its own.
     yield () => kassa.refundOrderByRef(ref, `${id}-${if_version}`, refund);
   }
+}
+
+/** The records that may already count a withdrawal's money. Only staff can tell, so the withdrawal is not recorded beside them. */
+export function doublesOf(books: Books, { id, amount }: Withdrawal): Refund[] {
+  // Before a shop had this package, its staff or its own code paid records without the label.
+  const isRefund = books.refunds.some((refund) => refund.id === id);
+  const isUnsent = (record: Refund) => dueToCard(books, record) > 0 && books.sentFor(record.id).length === 0;
+  const isSettledByHand = (record: Refund) =>
+    books.isUnexplained(record) && books.toStripe(record.settled_amount) === amount;
+  return books.order.refunds.filter((record) => (isRefund && isUnsent(record)) || isSettledByHand(record));
 }
 
 /** Staff void a record in order to make it again with the right tax or amount, and must not find it back in between. */

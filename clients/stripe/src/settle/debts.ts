@@ -6,11 +6,11 @@ import type Stripe from "stripe";
 import { coinOf } from "../currencies.js";
 import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
+import { blockOf, lostBlocks } from "./blocks.js";
 import { type Books, sum } from "./books.js";
 import { figuresInBooks } from "./figures.js";
 import { type Finding, type Matter, matterIn, matterOfOrder } from "./matters.js";
 import { mismatchesOf } from "./mismatches.js";
-import { blockOf, lostBlocks } from "./refunds.js";
 import { disputesOf, withdrawalsOf } from "./withdrawals.js";
 
 /** A refund that has not reached the card. */

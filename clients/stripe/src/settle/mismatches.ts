@@ -3,10 +3,11 @@
 import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
-import { isLeftToStaff } from "./corrections.js";
+import { doublesOf, isLeftToStaff } from "./corrections.js";
 import { REST_OF_VALUE } from "./goods.js";
 import { type Matter, matterIn } from "./matters.js";
-import { withdrawalsOf } from "./withdrawals.js";
+import { dueToCard } from "./shortfall.js";
+import { type Withdrawal, withdrawalsOf } from "./withdrawals.js";
 
 /** `label` is the id of the record that the `refunds` were sent for. */
 type Mismatch = { label: string; refunds: string[]; paid: number; recorded: number };
@@ -18,20 +19,12 @@ export function mismatchesOf(books: Books): Mismatch[] {
     const sent = books.sentFor(label).filter((refund) => !hasFailed(refund));
     const record = books.order.refunds.find(({ id }) => id === label);
     const paid = sum(sent.map(({ amount }) => amount));
-    const recorded = books.toStripe(record?.external_amount ?? "0") + sum(sent.map(({ id }) => books.settledFor(id)));
+    const recorded = (record ? dueToCard(books, record) : 0) + sum(sent.map(({ id }) => books.settledFor(id)));
     return paid > 0 && paid !== recorded ? [{ label, refunds: sent.map(({ id }) => id).sort(), paid, recorded }] : [];
   });
 }
 
 export function* mismatchMatters(books: Books): Generator<Matter> {
-  const [charged, due] = [books.payment.amount_received, books.toStripe(books.order.external_amount)];
-  if (charged !== due) {
-    yield matterIn(books, Math.abs(charged - due), {
-      kind: "charge_mismatch",
-      problem: `The card was charged ${books.format(charged)}, but its part of the order is ${books.format(due)}.`,
-      nextStep: "Collect, pay back or write off the difference, unless that is done. Then dismiss this matter.",
-    });
-  }
   for (const { label, refunds, paid, recorded } of mismatchesOf(books)) {
     yield matterIn(books, Math.abs(paid - recorded), {
       kind: "refund_mismatch",
@@ -44,9 +37,7 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
         "Until the order has all that the card got, no further refund of it is paid.",
     });
   }
-  const known = new Set([...books.refunds, ...books.disputes].map(({ id }) => id));
-  for (const { id, reference, settled_amount } of books.order.refunds) {
-    if (settled_amount === "0" || known.has(reference ?? "")) continue;
+  for (const { id, settled_amount } of books.order.refunds.filter((record) => books.isUnexplained(record))) {
     yield matterIn(books, books.toStripe(settled_amount), {
       kind: "refund_mismatch",
       about: id,
@@ -59,7 +50,8 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
 }
 
 function* unrecordedWithdrawals(books: Books): Generator<Matter> {
-  for (const { id, amount, estimate } of withdrawalsOf(books)) {
+  for (const withdrawal of withdrawalsOf(books)) {
+    const { id, amount, estimate } = withdrawal;
     const missing = amount - books.settledFor(id);
     if (estimate !== undefined) {
       yield matterIn(books, estimate, {
@@ -73,10 +65,22 @@ function* unrecordedWithdrawals(books: Books): Generator<Matter> {
         kind: "withdrawal_unrecorded",
         about: id,
         problem: `${id} has taken ${books.format(missing)} more than the order records.`,
-        nextStep: isLeftToStaff(books, id)
-          ? `Staff have voided its record. Record the amount as a settled refund, with the reference ${id}.`
-          : "The order has no room for it. Void any of its refunds that is listed as refund_unpaid. If there is none, book the amount elsewhere, and dismiss this matter.",
+        nextStep: stepForUnrecorded(books, withdrawal),
       });
     }
   }
+}
+
+function stepForUnrecorded(books: Books, withdrawal: Withdrawal): string {
+  const record = `the amount as a settled refund, with the reference ${withdrawal.id}`;
+  if (isLeftToStaff(books, withdrawal.id)) return `Staff have voided its record. Record ${record}.`;
+  const doubles = doublesOf(books, withdrawal).map(({ id }) => quote(id));
+  if (doubles.length === 0) {
+    return "The order has no room for it. Void any of its refunds that is listed as refund_unpaid. If there is none, book the amount elsewhere, and dismiss this matter.";
+  }
+  return (
+    `The order may already count this money, as refund ${doubles.join(" or ")}. If so, void that refund and do not pay it again: ${withdrawal.id} is then recorded by itself. ` +
+    `If it is other money, record ${record}. ` +
+    "Until then, no further refund of the order is paid."
+  );
 }

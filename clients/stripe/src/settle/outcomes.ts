@@ -5,9 +5,9 @@ import type { Matter } from "./matters.js";
 /**
  * - `paid`: the card is charged, and the order names this payment.
  * - `canceled`: the card is not charged, and never will be.
- * - `open`: the card is not authorized yet, or was declined.
- * - `needs_staff`: the card is authorized or charged, but not for a paid order. A matter says more.
- * - `ignored`: Stripe does not know the payment, it has no `metadata.kassa_order`, or its order is not among those to settle.
+ * - `open`: the card is not authorized yet or was declined, or a debit is processing.
+ * - `needs_staff`: the card is authorized or charged, but not for a paid order, or the order is paid without a charge. A matter says more.
+ * - `ignored`: Stripe does not know the payment, it is another cluster's, or it leads to none of the orders to settle.
  */
 export type Outcome = "paid" | "canceled" | "open" | "needs_staff" | "ignored";
 
@@ -15,3 +15,5 @@ export interface Settlement {
   outcome: Outcome;
   matters: Matter[];
 }
+
+export const ignored = (): Settlement => ({ outcome: "ignored", matters: [] });

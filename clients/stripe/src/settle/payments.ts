@@ -1,73 +1,87 @@
-// Card payments: the shop authorizes the card. This file captures the order in kassa, and only then captures the card.
-// Each attempt to pay may be a PaymentIntent of its own. kassa lets one attempt capture the order, and the others are cancelled.
+// Makes a payment pay its order. With manual capture, this file captures the order in kassa, and only then the card.
+// Each attempt to pay may be a PaymentIntent of its own. kassa lets one attempt capture the order, and other authorizations are cancelled.
+// A payment without manual capture is charged before kassa hears of it. Such a charge captures its order, or is left to staff.
 
 import { isRefused, type Kassa, type Order } from "kassa-client/exact";
 import Stripe from "stripe";
-import { fromStripeAmount, toStripeAmount } from "../currencies.js";
+import { isSupported, toStripeAmount } from "../currencies.js";
 import { findPayment, isRefusedByStripe } from "../stripe.js";
-import { quote } from "../text.js";
-import { Books, isOurs, type Systems, sum } from "./books.js";
+import { messageOf } from "../text.js";
+import { Books, isForeign, isOurs, listDisputes, listRefunds, type Systems } from "./books.js";
 import { correctOrder } from "./corrections.js";
 import { debtMatters } from "./debts.js";
-import { figuresOfPayment } from "./figures.js";
 import { goodsMatters } from "./goods.js";
-import { type Finding, type Matter, matterOfOrder } from "./matters.js";
+import type { Matter } from "./matters.js";
 import { mismatchMatters } from "./mismatches.js";
-import type { Settlement } from "./outcomes.js";
+import { findOrder } from "./orders.js";
+import { ignored, type Settlement } from "./outcomes.js";
 import { payRefunds } from "./refunds.js";
-import { findOrder, strayPayment } from "./strays.js";
+import { shortfallMatters } from "./shortfall.js";
+import { strayPayment } from "./strays.js";
+import { awaitedCharge, undoSale } from "./uncharged.js";
+import { paymentWithoutRef, paymentWithoutTag } from "./unlinked.js";
 
-export type { Outcome, Settlement } from "./outcomes.js";
-
-/** The id of the refund that undoes a sale whose card could not be captured. After a shipment's void, a number follows. */
-export const CARD_FAILED = "card-failed";
 /** Each round changes something. An order has at most 64 refunds, and each is recorded, voided or blocked once. */
 const ROUNDS_MAX = 200;
+
+/** Gets the matters that cannot wait for a try that succeeds. */
+type Warn = (matters: Matter[]) => void;
 
 /**
  * Does whatever is left to do until kassa and Stripe agree about a payment, and says what is left for a person.
  * Only the present state of both systems counts, so calls may come late, twice or at the same time. After an error, call again.
+ * `warn` is called just before an error that leaves a paid order without its charge.
  */
-export async function settlePayment(systems: Systems, id: string): Promise<Settlement> {
+export async function settlePayment(systems: Systems, id: string, warn: Warn = () => {}): Promise<Settlement> {
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    const settlement = await settleOnce(systems, id);
+    const settlement = await settleOnce(systems, id, warn);
     if (settlement) return settlement;
   }
   throw new Error(`Payment ${id} keeps changing.`);
 }
 
 /** Returns undefined if both systems must be read again. */
-async function settleOnce(systems: Systems, id: string): Promise<Settlement | undefined> {
+async function settleOnce(systems: Systems, id: string, warn: Warn): Promise<Settlement | undefined> {
   const { kassa, stripe } = systems;
   const readAtMs = Date.now();
   const found = await findPayment(stripe, id);
-  const ref = found?.metadata.kassa_order;
   // The Stripe account and the cluster may serve other programs too.
-  if (!found || !ref) return { outcome: "ignored", matters: [] };
+  if (!found || isForeign(systems, found.metadata)) return ignored();
+  const ref = found.metadata.kassa_order;
+  if (!ref) return paymentWithoutRef(systems, found);
   const named = await findOrder(kassa, ref);
   if (!named) return strayPayment(stripe, found, undefined);
-  if (!isOurs(systems, named)) return { outcome: "ignored", matters: [] };
+  if (!isOurs(systems, named)) return paymentWithoutTag(systems, found, named);
 
+  if (await paysHold(stripe, found, named)) {
+    await captureOrder(kassa, ref, id);
+    return undefined;
+  }
   const isAuthorized = found.status === "requires_capture";
   const { order, payment } = isAuthorized
-    ? await endAuthorization(systems, named, found)
+    ? await endAuthorization(systems, named, found, warn)
     : { order: named, payment: found };
   // Another call may have captured the order after it was read here.
   if (isAuthorized && payment.status === "succeeded" && order.reference !== id) return undefined;
   if (order.reference !== id) return strayPayment(stripe, payment, order);
   if (payment.status === "canceled") return { outcome: "canceled", matters: await undoSale(kassa, order, payment) };
-  if (payment.status !== "succeeded") {
-    // Only `succeeded` and `canceled` are final. A declined capture may leave the payment open for another card, so close such a payment.
-    const { status } = await stripe.paymentIntents.retrieve(id);
-    if (status === "requires_payment_method") await cancel(stripe, id);
-    else if (status === payment.status) throw new Error(`The order is paid, but payment ${id} is still ${status}.`);
-    return undefined;
-  }
+  if (payment.status !== "succeeded") return awaitCharge(stripe, order, payment, warn);
   if (payment.currency.toUpperCase() !== order.currency) return strayPayment(stripe, payment, order);
 
   const books = await Books.read(systems, order, payment);
   if (!books || (await correctOrder(kassa, books)) || (await payRefunds(systems, books, readAtMs))) return undefined;
-  return { outcome: "paid", matters: [...debtMatters(books), ...mismatchMatters(books), ...goodsMatters(books)] };
+  const matters = [debtMatters, shortfallMatters, mismatchMatters, goodsMatters].flatMap((find) => [...find(books)]);
+  return { outcome: "paid", matters };
+}
+
+/** Whether Stripe has exactly the money that a held order waits for. Even a failed refund or an inquiry leaves that to staff. */
+async function paysHold(stripe: Stripe, payment: Stripe.PaymentIntent, order: Order): Promise<boolean> {
+  const currency = payment.currency.toUpperCase();
+  if (payment.status !== "succeeded" || order.state !== "held") return false;
+  if (currency !== order.currency || !isSupported(currency)) return false;
+  if (payment.amount_received !== toStripeAmount(order.external_amount, currency)) return false;
+  const [refunds, disputes] = await Promise.all([listRefunds(stripe, payment.id), listDisputes(stripe, payment.id)]);
+  return refunds.length === 0 && disputes.length === 0;
 }
 
 /** Captures the order and then the card, or cancels the authorization. Returns both as they are afterwards. */
@@ -75,17 +89,42 @@ async function endAuthorization(
   { kassa, stripe, log }: Systems,
   held: Order,
   payment: Stripe.PaymentIntent,
+  warn: Warn,
 ): Promise<{ order: Order; payment: Stripe.PaymentIntent }> {
   const [{ id, amount }, { ref, currency, external_amount }] = [payment, held];
-  if (payment.currency.toUpperCase() !== currency || amount !== toStripeAmount(external_amount, currency)) {
+  const fits = payment.currency.toUpperCase() === currency && amount === toStripeAmount(external_amount, currency);
+  if (!fits)
     log(`Payment ${id} is cancelled, because it is not for the ${external_amount} ${currency} of order ${ref}`);
-    return { order: held, payment: await cancel(stripe, id) };
-  }
-  const order = await captureOrder(kassa, ref, id);
+  const order = fits ? await captureOrder(kassa, ref, id) : held;
   // The order may have been captured for this very payment, so staff decide.
-  if (order.state === "paid" && order.reference === null) return { order, payment };
-  return { order, payment: order.reference === id ? await captureCard(stripe, id) : await cancel(stripe, id) };
+  if (fits && order.state === "paid" && order.reference === null) return { order, payment };
+  const ending = fits && order.reference === id ? captureCard(stripe, id) : cancel(stripe, id);
+  return { order, payment: await ending.catch(warnAndThrow(warn, order, payment)) };
 }
+
+/** The order names a payment that has neither succeeded nor been cancelled. Stripe reports either end with an event. */
+async function awaitCharge(
+  stripe: Stripe,
+  order: Order,
+  payment: Stripe.PaymentIntent,
+  warn: Warn,
+): Promise<Settlement | undefined> {
+  // The payment was read before the order, and may have paid the order since.
+  const { status, capture_method } = await stripe.paymentIntents.retrieve(payment.id);
+  if (status !== payment.status) return undefined;
+  // A declined capture may leave the payment open for another card, so close such a payment.
+  if (status === "requires_payment_method" && capture_method === "manual") {
+    await cancel(stripe, payment.id).catch(warnAndThrow(warn, order, payment));
+    return undefined;
+  }
+  const matters = awaitedCharge(order, payment);
+  return { outcome: matters.length > 0 ? "needs_staff" : "open", matters };
+}
+
+const warnAndThrow = (warn: Warn, order: Order, payment: Stripe.PaymentIntent) => (error: unknown) => {
+  if (order.reference === payment.id) warn(awaitedCharge(order, payment, messageOf(error)));
+  throw error;
+};
 
 /** Returns the order after the end of its hold. Its `reference` tells whether this payment has won. */
 async function captureOrder(kassa: Kassa, ref: string, reference: string): Promise<Order> {
@@ -118,47 +157,4 @@ async function readAfterRefusal(stripe: Stripe, id: string, error: unknown): Pro
   const payment = await stripe.paymentIntents.retrieve(id);
   if (payment.status !== "succeeded" && payment.status !== "canceled") throw error;
   return payment;
-}
-
-/** The order is paid in kassa, but its card can never be captured. Puts the units on sale again, and gives the wallet its part back. */
-async function undoSale(
-  kassa: Kassa,
-  { ref, voided_shipments }: Order,
-  payment: Stripe.PaymentIntent,
-): Promise<Matter[]> {
-  // A shipment's void leaves more units to cancel, which takes a refund with a new id.
-  const id = voided_shipments.length > 0 ? `${CARD_FAILED}-${voided_shipments.length}` : CARD_FAILED;
-  try {
-    await kassa.refundOrderByRef(ref, id, { unshipped: true, reason: "the card could not be charged" });
-  } catch (error) {
-    if (!isRefused(error, "already_shipped")) throw error;
-  }
-  return [...unchargedMatters(await kassa.getOrderByRef(ref), payment)];
-}
-
-/** Staff may have shipped units or given store credit before the sale was undone, and may refund later. */
-function* unchargedMatters(order: Order, payment: Stripe.PaymentIntent): Generator<Matter> {
-  const matterOf = (amount: string, finding: Finding) =>
-    matterOfOrder(order, payment.id, amount, finding, figuresOfPayment(payment));
-  const cardPartOf = (part: { external_amount: string }) => toStripeAmount(part.external_amount, order.currency);
-  const owed = cardPartOf(order) - sum(order.refunds.map(cardPartOf));
-  if (owed > 0) {
-    yield matterOf(fromStripeAmount(owed, order.currency), {
-      kind: "card_not_charged",
-      problem: "The card could not be charged, and the customer has got goods or store credit from this order.",
-      nextStep:
-        "Collect the amount, unless that is done, or write it off with a refund to the card, which pays nothing. Then dismiss this matter. " +
-        "Whoever voids a shipment of this order later must pay back what was collected for it: no matter will say so.",
-    });
-  }
-  for (const { id, external_amount, unshipped } of order.refunds) {
-    if (unshipped || external_amount === "0") continue;
-    yield matterOf(external_amount, {
-      kind: "card_not_charged",
-      about: id,
-      problem: `No card gets refund ${quote(id)}, because the card was never charged.`,
-      nextStep:
-        "If the order's amount was collected in another way, repay this refund there, unless that is done or the refund is a write-off. Then dismiss this matter.",
-    });
-  }
 }

@@ -1,48 +1,21 @@
 // A refund is recorded in kassa first, by the shop or in the office, because kassa decides its amount. The card follows.
 //
 // A record is paid promptly or never. If Stripe refuses it, or the customer may have got the money in another way, the record
-// is *blocked*: the PaymentIntent's metadata says so, for every worker and for good. Only a blocked record is listed as
-// unpaid, so nothing that staff then do can meet a late payment.
+// is *blocked*. Only a blocked record is listed as unpaid, so nothing that staff then do can meet a late payment.
 
-import { createHash } from "node:crypto";
 import type { Refund } from "kassa-client/exact";
-import { isRefusedByStripe, kassaIdOf } from "../stripe.js";
-import { escapeInvisible, quote } from "../text.js";
+import { isRefusedByStripe } from "../stripe.js";
+import { quote } from "../text.js";
+import { block, blockOf, hashOf } from "./blocks.js";
 import type { Books, Systems } from "./books.js";
 import { mismatchesOf } from "./mismatches.js";
+import { dueToCard } from "./shortfall.js";
 import { withdrawalsOf } from "./withdrawals.js";
 
 /** Stripe may forget an idempotency key after a day, and with it an earlier refusal. */
 const WAIT_MAX_MS = 24 * 3600 * 1000;
 /** A process that was suspended must not pay by what it read before. */
 const BOOKS_AGE_MAX_MS = 60_000;
-const MARK_PREFIX = "kassa_blocked_";
-/** Stripe allows 40 characters in a key of metadata, and 500 in a value. */
-const [MARK_KEY_LENGTH, MARK_VALUE_LENGTH] = [40, 400];
-
-/** A record's id may have characters that a header or a key of metadata cannot carry. */
-const hashOf = (id: string) => createHash("sha256").update(id).digest("hex");
-const markOf = (id: string) => (MARK_PREFIX + hashOf(id)).slice(0, MARK_KEY_LENGTH);
-
-/** A mark begins with the record's amount, in case a restore loses the record. */
-function parseMark(text: string): { amount?: string; cause: string } {
-  const [, amount, cause = text] = text.match(/^([\d.]+): (.*)$/s) ?? [];
-  return { amount, cause: escapeInvisible(cause) };
-}
-
-/** Why the record is blocked, if it is and Stripe has no refund for it. */
-export function blockOf(books: Books, record: Refund): string | undefined {
-  const mark = books.payment.metadata[markOf(record.id)];
-  return mark && books.sentFor(record.id).length === 0 ? parseMark(mark).cause : undefined;
-}
-
-/** The marks whose records the order lacks, unless another worker sent the record while the mark was written. */
-export function lostBlocks({ payment, order, refunds }: Books): { key: string; amount?: string; cause: string }[] {
-  const ids = [...order.refunds.map(({ id }) => id), ...refunds.flatMap((refund) => kassaIdOf(refund) || [])];
-  return Object.entries(payment.metadata)
-    .filter(([key]) => key.startsWith(MARK_PREFIX) && !ids.some((id) => markOf(id) === key))
-    .map(([key, text]) => ({ key, ...parseMark(text) }));
-}
 
 /**
  * Pays or blocks each record that Stripe does not have yet, and returns whether the books must be read again.
@@ -51,12 +24,11 @@ export function lostBlocks({ payment, order, refunds }: Books): { key: string; a
 export async function payRefunds(systems: Systems, books: Books, readAtMs: number): Promise<boolean> {
   for (const record of books.order.refunds) {
     // An idempotency key stops a repeat that comes at the same moment. Stripe may forget a key, so the label stops later repeats.
-    if (record.external_amount === "0" || books.sentFor(record.id).length > 0 || blockOf(books, record)) continue;
+    if (dueToCard(books, record) === 0 || books.sentFor(record.id).length > 0 || blockOf(books, record)) continue;
     if (Math.abs(Date.now() - readAtMs) > BOOKS_AGE_MAX_MS) return true;
     const obstacle = doubtAbout(books, record) ?? (await refundCard(systems, books, record));
     if (obstacle === undefined) continue;
-    const metadata = { [markOf(record.id)]: [...`${record.amount}: ${obstacle}`].slice(0, MARK_VALUE_LENGTH).join("") };
-    await systems.stripe.paymentIntents.update(books.payment.id, { metadata });
+    await block(systems.stripe, books, record, obstacle);
     // Another worker may have paid the record just before.
     return true;
   }
@@ -91,7 +63,7 @@ function doubtAbout(books: Books, record: Refund): string | undefined {
 
 /** Returns Stripe's refusal, if any. The example shop of kassa 0.4.0 sends exactly the same request, under the same key. */
 async function refundCard({ stripe, log }: Systems, books: Books, record: Refund): Promise<string | undefined> {
-  const [payment, amount] = [books.payment.id, books.toStripe(record.external_amount)];
+  const [payment, amount] = [books.payment.id, dueToCard(books, record)];
   try {
     const refund = await stripe.refunds.create(
       { payment_intent: payment, amount, metadata: { kassa_refund: record.id } },

@@ -8,7 +8,7 @@ import { isSecret } from "./secret.js";
 import { staffRoutes } from "./staff.js";
 
 const IGNORED =
-  "Stripe does not know this payment, it has no metadata.kassa_order, or its order's metadata does not match KASSA_STRIPE_ORDERS.";
+  "Stripe does not know this payment, it has no metadata.kassa_order, it is another cluster's, or its order's metadata does not match KASSA_STRIPE_ORDERS.";
 
 export function routes(cards: KassaStripe, secret: string): Hono {
   const app = new Hono();

@@ -1,0 +1,89 @@
+// An order is paid in kassa, and so may be packed, but its card is not charged.
+
+import { isRefused, type Kassa, type Order } from "kassa-client/exact";
+import type Stripe from "stripe";
+import { fromStripeAmount, toStripeAmount } from "../currencies.js";
+import { quote } from "../text.js";
+import { sum } from "./books.js";
+import { figuresOfPayment } from "./figures.js";
+import { type Finding, type Matter, matterOfOrder } from "./matters.js";
+
+/** The id of the refund that undoes a sale whose card could not be captured. After a shipment's void, a number follows. */
+export const CARD_FAILED = "card-failed";
+
+function owedByCard(order: Order): string {
+  const cardPartOf = (part: { external_amount: string }) => toStripeAmount(part.external_amount, order.currency);
+  return fromStripeAmount(Math.max(cardPartOf(order) - sum(order.refunds.map(cardPartOf)), 0), order.currency);
+}
+
+/** The payment has neither succeeded nor been cancelled. `error` says why its capture or cancellation has failed. */
+export function awaitedCharge(order: Order, payment: Stripe.PaymentIntent, error?: string): Matter[] {
+  const { id, status } = payment;
+  const owed = owedByCard(order);
+  if (owed === "0") return [];
+  const [state, step] =
+    error !== undefined
+      ? [
+          `The last try has failed with ${quote(error)}`,
+          "Remove the cause, such as a key that cannot write. The tries go on.",
+        ]
+      : status === "processing"
+        ? [
+            "The payment is processing, which may take days for a debit",
+            "Wait: this matter ends when the money has come.",
+          ]
+        : [
+            `The payment has failed or is not complete (${status})`,
+            "Unless the customer completes the payment, cancel the order's units, and collect the price of any that have left.",
+          ];
+  const finding: Finding = {
+    kind: "card_not_charged",
+    problem: `The order is paid in kassa, but Stripe has not confirmed its charge. ${state}.`,
+    nextStep: `Do not ship this order. ${step}`,
+    circumstances: status,
+  };
+  const atStripe = payment.currency.toUpperCase() === order.currency ? figuresOfPayment(payment) : null;
+  return [matterOfOrder(order, id, owed, finding, atStripe)];
+}
+
+/** The card can never be captured. Puts the units on sale again, and gives the wallet its part back. */
+export async function undoSale(
+  kassa: Kassa,
+  { ref, voided_shipments }: Order,
+  payment: Stripe.PaymentIntent,
+): Promise<Matter[]> {
+  // A shipment's void leaves more units to cancel, which takes a refund with a new id.
+  const id = voided_shipments.length > 0 ? `${CARD_FAILED}-${voided_shipments.length}` : CARD_FAILED;
+  try {
+    await kassa.refundOrderByRef(ref, id, { unshipped: true, reason: "the card could not be charged" });
+  } catch (error) {
+    if (!isRefused(error, "already_shipped")) throw error;
+  }
+  return [...unchargedMatters(await kassa.getOrderByRef(ref), payment)];
+}
+
+/** Staff may have shipped units or given store credit before the sale was undone, and may refund later. */
+function* unchargedMatters(order: Order, payment: Stripe.PaymentIntent): Generator<Matter> {
+  const matterOf = (amount: string, finding: Finding) =>
+    matterOfOrder(order, payment.id, amount, finding, figuresOfPayment(payment));
+  const owed = owedByCard(order);
+  if (owed !== "0") {
+    yield matterOf(owed, {
+      kind: "card_not_charged",
+      problem: "The card could not be charged, and the customer has got goods or store credit from this order.",
+      nextStep:
+        "Collect the amount, unless that is done, or write it off with a refund to the card, which pays nothing. Then dismiss this matter. " +
+        "Whoever voids a shipment of this order later must pay back what was collected for it: no matter will say so.",
+    });
+  }
+  for (const { id, external_amount, unshipped } of order.refunds) {
+    if (unshipped || external_amount === "0") continue;
+    yield matterOf(external_amount, {
+      kind: "card_not_charged",
+      about: id,
+      problem: `No card gets refund ${quote(id)}, because the card was never charged.`,
+      nextStep:
+        "If the order's amount was collected in another way, repay this refund there, unless that is done or the refund is a write-off. Then dismiss this matter.",
+    });
+  }
+}

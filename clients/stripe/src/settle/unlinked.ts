@@ -1,0 +1,92 @@
+// Payments that lead to one of the package's orders only indirectly, after a slip in the shop's code: the ref is only on the
+// Checkout Session, or a new basket's order lacks the tag of the hold that it replaces. They are listed, and never settled.
+
+import type { Order } from "kassa-client/exact";
+import Stripe from "stripe";
+import { isRefusedByStripe } from "../stripe.js";
+import { isForeign, isOurs, type Systems } from "./books.js";
+import { findOrder } from "./orders.js";
+import { ignored, type Settlement } from "./outcomes.js";
+import { type Obstacle, stepForStray, strayPayment } from "./strays.js";
+
+/** Far more changes of one basket than a customer makes. Each costs a read. */
+const REPLACEMENTS_MAX = 100;
+/** Stripe has money for the first two. The third ends the matter of an authorization. */
+const LISTED_STATUSES = ["succeeded", "requires_capture", "canceled"];
+
+/** Those whose log already says that Checkout Sessions cannot be read. */
+const warned = new WeakSet<Systems>();
+
+/** The payment has no `metadata.kassa_order`. Stripe does not copy a session's metadata to its payment. */
+export async function paymentWithoutRef(systems: Systems, payment: Stripe.PaymentIntent): Promise<Settlement> {
+  const session = LISTED_STATUSES.includes(payment.status) ? await findSession(systems, payment.id) : undefined;
+  const ref = session?.metadata?.kassa_order || session?.client_reference_id;
+  const order = ref && !isForeign(systems, session.metadata) ? await findOrder(systems.kassa, ref) : undefined;
+  if (!order) return ignored();
+  if (!isOurs(systems, order)) return paymentWithoutTag(systems, payment, order);
+  const link = `At Stripe, add kassa_order with the value ${order.ref} to the payment's metadata.`;
+  const step = stepForStray(payment, order);
+  return listUnlinked(systems, payment, order, {
+    why: "only its Checkout Session has the order's ref: the shop must set payment_intent_data.metadata.kassa_order",
+    step:
+      order.reference === payment.id
+        ? `${link} Then restart the worker.`
+        : order.state === "held"
+          ? `${link} ${step}`
+          : step,
+  });
+}
+
+/** The payment's order does not match the setting `orders`. */
+export async function paymentWithoutTag(
+  systems: Systems,
+  payment: Stripe.PaymentIntent,
+  order: Order,
+): Promise<Settlement> {
+  if (!LISTED_STATUSES.includes(payment.status) || !(await replacesOurs(systems, order))) return ignored();
+  const capture = payment.status === "succeeded" ? "" : "capture the payment at Stripe too, and ";
+  const byHand =
+    order.state === "held"
+      ? ` If you capture the order, ${capture}pay its refunds at Stripe by hand: none will reach this card by itself.`
+      : "";
+  return listUnlinked(systems, payment, order, {
+    why: "its order lacks the metadata of KASSA_STRIPE_ORDERS, which the hold that it replaces had, so the worker leaves the order alone",
+    step: stepForStray(payment, order) + byHand,
+  });
+}
+
+async function listUnlinked(
+  { stripe }: Systems,
+  payment: Stripe.PaymentIntent,
+  order: Order,
+  obstacle: Obstacle,
+): Promise<Settlement> {
+  // Staff or another program have completed the sale. If the order is the package's, it lists `payment_unknown` by itself.
+  if (payment.status === "succeeded" && order.reference === payment.id) return { outcome: "paid", matters: [] };
+  return strayPayment(stripe, payment, order, obstacle);
+}
+
+async function replacesOurs(systems: Systems, newest: Order): Promise<boolean> {
+  let order = newest;
+  for (let step = 0; step < REPLACEMENTS_MAX && order.replaces !== null; step++) {
+    order = await systems.kassa.getOrder(order.customer, order.replaces);
+    if (isOurs(systems, order)) return true;
+  }
+  return false;
+}
+
+async function findSession(systems: Systems, payment_intent: string): Promise<Stripe.Checkout.Session | undefined> {
+  try {
+    return (await systems.stripe.checkout.sessions.list({ payment_intent, limit: 1 })).data[0];
+  } catch (error) {
+    // A restricted key needs this right only in a shop that uses Checkout.
+    if (!(error instanceof Stripe.errors.StripePermissionError) && !isRefusedByStripe(error)) throw error;
+    if (!warned.has(systems)) {
+      systems.log(
+        `Cannot read Checkout Sessions, so a charge whose ref is only on its session is not listed: ${error.message}`,
+      );
+    }
+    warned.add(systems);
+    return undefined;
+  }
+}

@@ -1,0 +1,26 @@
+// The package as a library, for the tests of its rules.
+
+import assert from "node:assert/strict";
+import type { Order } from "kassa-client/exact";
+import { KassaStripe, settingsFromEnv } from "../src/index.js";
+import { kassa, variablesWith } from "./setup.js";
+
+export const open = (variables: Record<string, string> = {}, log = (_line: string) => {}) =>
+  new KassaStripe({ ...settingsFromEnv(variablesWith(variables)), log });
+export const cards = open();
+export const capture = ({ ref }: Order, reference?: string) => kassa.captureOrderByRef(ref, { reference });
+export const ONE_UNIT = { lines: [{ line: 0, quantity: 1 }], unshipped: true };
+
+/** Settles in two workers at once, one of which remembers nothing. Gives the kind and amount of each matter. */
+export async function settle(payment: string): Promise<string[]> {
+  const results = await Promise.all([cards.settle(payment), open().settle(payment)]);
+  assert.deepEqual(results[0], results[1]);
+  return results[0].matters.map(({ kind, amount }) => `${kind} ${amount}`);
+}
+
+export const textOf = async (payment: string) =>
+  (await cards.settle(payment)).matters.map(({ problem, next_step }) => `${problem} ${next_step}`).join("\n");
+
+/** Each refund's settled amount, or "voided". */
+export const recordsOf = async ({ ref }: Order) =>
+  (await kassa.getOrderByRef(ref)).refunds.map(({ settled_amount, voided }) => (voided ? "voided" : settled_amount));

@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Two workers of kassa-stripe take card payments while webhooks go wrong, and while they and pods are killed. In the end kassa
-# and the stand-in for Stripe must agree about every order, or both workers must list it. In a second run, the example shops
-# of 0.4.0 and 0.3.0 from git's history work beside them, and no refund may be paid twice. `[PAYMENTS=200] cards.sh [KASSA [PORT]]`
+# and the stand-in for Stripe must agree about every order, or both workers must list it. A third of the payments have no manual
+# capture, and another cluster shares the account. In a second run one worker is that of 0.5.0, from git's history. In a third, with
+# at most 200 payments, the example shops of 0.4.0 and 0.3.0 work beside them. Nothing may be paid twice.
+# `[PAYMENTS=500] cards.sh [KASSA [PORT]]`
 cd "$(dirname "$0")/.." || exit
 # shellcheck source=tests/faults/lib.sh
 . tests/faults/lib.sh
@@ -12,16 +14,17 @@ build() {
   npm --prefix "$1" run --silent build
 }
 
-# build_old_shop VERSION COMMIT FOLDER…
-build_old_shop() {
+payments=${PAYMENTS:-500}
+
+# unpack VERSION COMMIT FOLDER…
+unpack() {
   mkdir -p "$work/old/$1"
   git archive "${@:2}" | tar -C "$work/old/$1" -x
-  build "$work/old/$1/examples/shop"
 }
 
-# take_payments [OLD_SHOPS]
+# take_payments COUNT [OPTION FOLDER]
 take_payments() {
-  TEST_KASSA_URL=$shop env -C clients/stripe node --test-reporter=spec dist/tests/cards/run.js "${PAYMENTS:-200}" "$data" "$port" "$@"
+  TEST_KASSA_URL=$shop env -C clients/stripe node --test-reporter=spec dist/tests/cards/run.js "$1" "$data" "$port" "${@:2}"
   "$kassa" audit --data "$data"
   stop
   whole
@@ -30,11 +33,20 @@ take_payments() {
 build clients/typescript
 build clients/stripe
 start_behind_nginx
-take_payments
+take_payments "$payments"
 
+unpack 0.5.0 8176fcc0 clients/stripe clients/typescript
+build "$work/old/0.5.0/clients/typescript"
+build "$work/old/0.5.0/clients/stripe"
 data=$work/second-cluster
 start_behind_nginx
-build_old_shop 0.4.0 72d63d33 examples/shop clients/typescript
+take_payments "$payments" --old-worker "$work/old/0.5.0/clients/stripe"
+
+data=$work/third-cluster
+start_behind_nginx
+unpack 0.4.0 72d63d33 examples/shop clients/typescript
+build "$work/old/0.4.0/examples/shop"
+unpack 0.3.0 837e92ad examples/shop
 # This build reads the cluster's OpenAPI document.
-KASSA_URL=$shop build_old_shop 0.3.0 837e92ad examples/shop
-take_payments "$work/old"
+KASSA_URL=$shop build "$work/old/0.3.0/examples/shop"
+take_payments $((payments < 200 ? payments : 200)) --old-shops "$work/old"

@@ -4,9 +4,11 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import type { Order } from "kassa-client/exact";
 import { Stripe } from "../../src/index.js";
-import { authorize, refund, ship, TERMS } from "../sales.js";
+import { endDebit } from "../bank.js";
+import { authorize, DEBIT, refund, ship, TERMS } from "../sales.js";
 import { eventually, kassa } from "../setup.js";
 import { askToSettle, failingCaptures } from "./faults.js";
+import { CLUSTER } from "./plan.js";
 
 export class Customer {
   readonly id = randomUUID();
@@ -14,67 +16,111 @@ export class Customer {
   constructor(
     readonly sku: string,
     readonly gift: "0" | "5",
+    readonly capture: "manual" | "automatic",
   ) {}
 
   order(quantity: number, changes: { replaces?: string; hold_seconds?: number } = {}): Promise<Order> {
     const lines = [{ sku: this.sku, quantity }];
     return kassa.placeOrder(this.id, randomUUID(), { ...TERMS, lines, wallet_amount: this.gift, ...changes });
   }
+
+  /** Returns the id of the payment. */
+  confirm(order: Order, changes: Partial<Stripe.PaymentIntentCreateParams> = {}): Promise<string> {
+    const metadata = { kassa_order: order.ref, kassa_cluster: CLUSTER };
+    return authorize(order, { capture_method: this.capture, metadata, ...changes });
+  }
+
+  pay(order: Order): Promise<void> {
+    return this.confirm(order).then(askToSettle);
+  }
+
+  isDeclined(order: Order): Promise<void> {
+    const payment = this.confirm(order, { payment_method: "pm_card_visa_chargeDeclined" });
+    return assert.rejects(payment, Stripe.errors.StripeCardError);
+  }
 }
 
-const pay = (order: Order) => authorize(order).then(askToSettle);
+/** `charges` says how many payments must pay an order. `act` begins with a held order of three units. */
+type Behaviour = {
+  name: string;
+  charges: 0 | 1;
+  /** One more payment comes too late or too often. With manual capture it must be cancelled, and otherwise listed. */
+  hasStray?: true;
+  act: (order: Order, customer: Customer) => Promise<unknown>;
+};
 
-const isDeclined = (order: Order) =>
-  assert.rejects(authorize(order, { payment_method: "pm_card_visa_chargeDeclined" }), Stripe.errors.StripeCardError);
-
-/** `charges` says how many payments must succeed. `act` begins with a held order of three units. */
-type Behaviour = { name: string; charges: 0 | 1; act: (order: Order, customer: Customer) => Promise<unknown> };
-
-export const BEHAVIOURS: Behaviour[] = [
-  { name: "pays", charges: 1, act: pay },
-  { name: "leaves before the return page", charges: 1, act: (order) => authorize(order) },
-  { name: "pays in two tabs", charges: 1, act: (order) => Promise.all([pay(order), pay(order)]) },
-  { name: "leaves after a decline", charges: 0, act: isDeclined },
-  { name: "tries a second card", charges: 1, act: (order) => isDeclined(order).then(() => pay(order)) },
+const OF_ALL: Behaviour[] = [
+  { name: "pays", charges: 1, act: (order, customer) => customer.pay(order) },
+  { name: "leaves before the return page", charges: 1, act: (order, customer) => customer.confirm(order) },
+  {
+    name: "pays in two tabs",
+    charges: 1,
+    hasStray: true,
+    act: (order, customer) => Promise.all([customer.pay(order), customer.pay(order)]),
+  },
+  { name: "leaves after a decline", charges: 0, act: (order, customer) => customer.isDeclined(order) },
+  {
+    name: "tries a second card",
+    charges: 1,
+    act: (order, customer) => customer.isDeclined(order).then(() => customer.pay(order)),
+  },
   {
     name: "cancels while paying",
     charges: 0,
-    act: (order) => kassa.releaseOrderByRef(order.ref).then(() => authorize(order)),
+    hasStray: true,
+    act: (order, customer) => kassa.releaseOrderByRef(order.ref).then(() => customer.confirm(order)),
   },
   {
     name: "opens the return page twice",
     charges: 1,
-    act: (order) => authorize(order).then((payment) => Promise.all([askToSettle(payment), askToSettle(payment)])),
+    act: (order, customer) =>
+      customer.confirm(order).then((payment) => Promise.all([askToSettle(payment), askToSettle(payment)])),
   },
   {
     name: "changes the basket while paying",
     charges: 1,
+    hasStray: true,
     async act(order, customer) {
       const changed = await customer.order(4, { replaces: order.id });
-      await Promise.all([authorize(order), pay(changed)]);
+      await Promise.all([customer.confirm(order), customer.pay(changed)]);
     },
   },
   {
     name: "pays after the hold has expired",
     charges: 0,
+    hasStray: true,
     async act(order, customer) {
       // The other holds are long, so that no other outcome depends on the machine's speed.
       const short = await customer.order(3, { replaces: order.id, hold_seconds: 1 });
       await eventually(async () => assert.equal((await kassa.getOrderByRef(short.ref)).state, "expired"), 500);
-      await authorize(short);
+      await customer.confirm(short);
     },
   },
-  ...(["expired", "declined"] as const).map(
-    (failure): Behaviour => ({
-      name: `has a card whose capture is ${failure}`,
-      charges: 0,
-      act(order) {
-        failingCaptures.set(order.ref, failure);
-        return pay(order);
-      },
-    }),
-  ),
 ];
+
+const captureFails = (failure: "expired" | "declined"): Behaviour => ({
+  name: `has a card whose capture is ${failure}`,
+  charges: 0,
+  act(order, customer) {
+    failingCaptures.set(order.ref, failure);
+    return customer.pay(order);
+  },
+});
+
+const debitEnds = (status: "succeeded" | "failed"): Behaviour => ({
+  name: `pays with a debit that has ${status}`,
+  charges: status === "succeeded" ? 1 : 0,
+  async act(order, customer) {
+    const payment = await customer.confirm(order, DEBIT);
+    await askToSettle(payment);
+    await endDebit(payment, status);
+  },
+});
+
+export const BEHAVIOURS = {
+  manual: [...OF_ALL, captureFails("expired"), captureFails("declined")],
+  automatic: [...OF_ALL, debitEnds("succeeded"), debitEnds("failed")],
+};
 
 const ONE_UNIT = [{ line: 0, quantity: 1, restock: true }];
 

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { forgetKeys } from "../bank.js";
 import {
+  COMMAND,
   eventually,
   type Intercepted,
   standIn,
@@ -14,6 +15,7 @@ import {
   stripe,
   variablesWith,
 } from "../setup.js";
+import { CLUSTER, OLD_WORKER } from "./plan.js";
 
 /** How often each fault has happened. */
 export const counts: Record<string, number> = {};
@@ -43,7 +45,7 @@ class Victim<Running extends { url: string; kill(): Promise<unknown> }> {
   running!: Running;
   isDead = false;
   readonly #requests = new Set<Promise<unknown>>();
-  #variables = variablesWith({ RECONCILE_SECONDS: "1", STRIPE_POLL_SECONDS: "3" });
+  #variables = variablesWith({ RECONCILE_SECONDS: "1", STRIPE_POLL_SECONDS: "3", KASSA_STRIPE_CLUSTER: CLUSTER });
 
   constructor(
     readonly name: string,
@@ -136,7 +138,10 @@ export async function outage(meanwhile?: () => Promise<unknown>): Promise<void> 
   await Promise.all(victims.map((victim) => victim.start()));
 }
 
-export const workers = await Promise.all(["worker 1", "worker 2"].map((name) => new Victim(name, startWorker).join()));
+const secondWorker = OLD_WORKER
+  ? new Victim("the worker of 0.5.0", (variables) => startWorker(variables, `${OLD_WORKER}/${COMMAND}`))
+  : new Victim("worker 2", startWorker);
+export const workers = await Promise.all([new Victim("worker 1", startWorker).join(), secondWorker.join()]);
 await standIn.sendWebhooksTo(await startProxy(disturbWebhook));
 
 /** `directory` has a compiled example shop. */

@@ -1,6 +1,5 @@
 // Many card payments among faults. In the end kassa and Stripe must agree about every order, or both workers must list it.
-// tests/cards.sh in the project's root starts a cluster, and runs this file with: PAYMENTS DATA_DIRECTORY FIRST_POD_PORT [OLD_SHOPS].
-// OLD_SHOPS has the example shops of two releases. They would pay a refused refund later, so with them no refund is refused.
+// tests/cards.sh in the project's root starts a cluster, and runs this file with the arguments in plan.ts.
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
@@ -12,31 +11,31 @@ import { eventually, kassa, stripe } from "../setup.js";
 import { AFTER_SALE, BEHAVIOURS, Customer } from "./customers.js";
 import { addOldShop, askToSettle, backlog, calmDown, counts, killPod, outage, workers } from "./faults.js";
 import { INCIDENTS, REFUSALS, REFUSED, refundsFail } from "./incidents.js";
+import { DATA, OLD_SHOPS, OLD_WORKER, PAYMENTS, POD_PORT } from "./plan.js";
 import { startReleasedShop } from "./released.js";
 
-const [PAYMENTS, DATA, POD_PORT, OLD_SHOPS] = [
-  Number(process.argv[2]),
-  process.argv[3]!,
-  Number(process.argv[4]),
-  process.argv[5],
-];
-assert.ok(
-  PAYMENTS >= 20 && POD_PORT > 0,
-  "usage: run.js PAYMENTS DATA_DIRECTORY FIRST_POD_PORT [OLD_SHOPS], with at least 20 payments",
-);
 const AT_ONCE = 8;
 const VISITS_PER_POD_KILL = 40;
 const STOCK = 4 * PAYMENTS;
 const ITEMS = ["4.10", "8.20", "19.99"].map((price) => ({ sku: `Mug ${randomUUID()}`, price }));
 const ALL_INCIDENTS = OLD_SHOPS ? INCIDENTS : [...INCIDENTS, ...REFUSALS];
 
-// The numbers of items, gifts, behaviours, events after a sale and incidents share no factor, so they mix.
-const visits = Array.from({ length: PAYMENTS }, (_, n) => ({
-  ...BEHAVIOURS[n % BEHAVIOURS.length]!,
-  customer: new Customer(ITEMS[n % ITEMS.length]!.sku, n % 2 ? "0" : "5"),
-  afterSale: AFTER_SALE[n % AFTER_SALE.length]!,
-  incident: ALL_INCIDENTS[n % ALL_INCIDENTS.length]!,
-}));
+const OTHER_CLUSTER = "staging";
+
+// The numbers of capture methods, gifts, behaviours, events after a sale, incidents and neighbours share no factor, so they mix.
+const visits = Array.from({ length: PAYMENTS }, (_, n) => {
+  const capture = n % 3 === 0 && !OLD_SHOPS ? "automatic" : "manual";
+  return {
+    ...BEHAVIOURS[capture][n % BEHAVIOURS[capture].length]!,
+    customer: new Customer(ITEMS[Math.floor(n / 3) % ITEMS.length]!.sku, n % 2 ? "0" : "5", capture),
+    afterSale: AFTER_SALE[n % AFTER_SALE.length]!,
+    incident: ALL_INCIDENTS[n % ALL_INCIDENTS.length]!,
+    /** A customer of another cluster pays the same amount first. */
+    hasNeighbour: n % 17 < 2 && !OLD_SHOPS,
+  };
+});
+/** The other cluster's payments, each with the status that it must keep. */
+const foreign = new Map<string, string>();
 const sales = visits.filter(({ charges }) => charges);
 const ordersOf = ({ id }: Customer) => kassa.listOrders(id).toArray();
 const paidOrderOf = async (customer: Customer) => (await ordersOf(customer)).find(({ state }) => state === "paid")!;
@@ -62,24 +61,35 @@ async function whileKillingPods<T>(all: T[], act: (visit: T) => Promise<unknown>
   await Promise.all(Array.from({ length: AT_ONCE }, actOnRest));
 }
 
+async function payInOtherCluster(order: Order, customer: Customer) {
+  const kassa_order = OLD_WORKER ? "A".repeat(order.ref.length) : order.ref;
+  const payment = await customer.confirm(order, { metadata: { kassa_order, kassa_cluster: OTHER_CLUSTER } });
+  foreign.set(payment, customer.capture === "manual" ? "requires_capture" : "succeeded");
+}
+
 async function readStripe() {
   const all = { limit: 10_000 };
+  const payments = await stripe.paymentIntents.list({ limit: 100 }).autoPagingToArray(all);
+  const others = payments.filter(({ id }) => foreign.has(id));
+  assert.deepEqual(new Map(others.map(({ id, status }) => [id, status])), foreign);
   return {
-    payments: await stripe.paymentIntents.list({ limit: 100 }).autoPagingToArray(all),
+    payments: payments.filter(({ id }) => !foreign.has(id)),
     refunds: await stripe.refunds.list({ limit: 100 }).autoPagingToArray(all),
     disputes: await stripe.disputes.list({ limit: 100 }).autoPagingToArray(all),
   };
 }
 
-/** Returns whether a card was charged for the order, and the matters that the order must have. */
+/** Returns whether a card has paid the order, how many other charges name the order, and the matters that the order must have. */
 function checkOrder(order: Order, { payments, refunds, disputes }: Awaited<ReturnType<typeof readStripe>>) {
   const attempts = payments.filter(({ metadata }) => metadata.kassa_order === order.ref);
   assert.ok(
     attempts.every(({ status }) => status !== "requires_capture"),
     "an authorization is left open",
   );
-  const charged = attempts
-    .filter(({ status }) => status === "succeeded")
+  const succeeded = attempts.filter(({ status }) => status === "succeeded");
+  const strays = succeeded.filter(({ id }) => id !== order.reference);
+  const charged = succeeded
+    .filter((it) => !strays.includes(it))
     .map(({ id, amount, currency }) => [id, amount, currency]);
   const isUndone = order.refunds.some(({ id }) => id === "card-failed");
   if (isUndone) assert.deepEqual([order.refunded, order.fulfilment], [order.total, "cancelled"]);
@@ -102,22 +112,24 @@ function checkOrder(order: Order, { payments, refunds, disputes }: Awaited<Retur
     due.map((record) => [record.reference ?? record.id, cardPartOf(record)]).sort(),
   );
   const matters = [
+    ...strays.map(() => "charge_mismatch null"),
     ...unpaid.map(({ id }) => `refund_unpaid ${id}`),
     ...failed.filter((name) => !unpaid.some(({ id }) => id === name)).map((name) => `refund_owed ${name}`),
     ...(order.fulfilment === "open" && due.some(({ reference }) => reference) ? ["parcel_open null"] : []),
   ];
-  return { isSold, matters: matters.map((matter) => `${order.ref} ${matter}`) };
+  return { isSold, strays: strays.length, matters: matters.map((matter) => `${order.ref} ${matter}`) };
 }
 
 async function compareBooks() {
   const atStripe = await readStripe();
   const matters: string[] = [];
   let unitsTaken = 0;
-  for (const { name, charges, customer } of visits) {
+  for (const { name, charges, hasStray, customer } of visits) {
     try {
       const orders = await ordersOf(customer);
       const results = orders.map((order) => checkOrder(order, atStripe));
       assert.equal(results.filter(({ isSold }) => isSold).length, charges);
+      assert.equal(sum(results.map(({ strays }) => strays)), hasStray && customer.capture === "automatic" ? 1 : 0);
       matters.push(...results.flatMap((result) => result.matters));
       const standing = orders.filter(({ state }) => state === "held" || state === "paid");
       const spent = sum(
@@ -126,20 +138,26 @@ async function compareBooks() {
       assert.equal(cents(await balanceOf(customer.id)), cents(customer.gift) - spent);
       unitsTaken += sum(standing.flatMap(({ lines }) => lines.map(({ quantity, refunded }) => quantity - refunded)));
     } catch (cause) {
-      throw new Error(`The books are wrong for a customer who ${name}`, { cause });
+      throw new Error(`The books are wrong for a customer who ${name}, with ${customer.capture} capture`, { cause });
     }
   }
   const items = await kassa.listItems({ id: ITEMS.map(({ sku }) => sku) }).toArray();
   assert.equal(sum(items.map(({ available }) => STOCK - available)), unitsTaken);
   for (const { running } of workers) {
-    const listed = (await running.matters()).map(({ order, kind, about }) => `${order?.ref} ${kind} ${about}`);
+    const isOld = OLD_WORKER && running === workers[1].running;
+    const listed = (await running.matters())
+      .filter(({ payment }) => !(isOld && foreign.has(payment!)))
+      .map(({ order, kind, about }) => `${order?.ref} ${kind} ${about}`);
     assert.deepEqual(listed.sort(), matters.sort());
   }
   const { payments, refunds, disputes } = atStripe;
-  assert.equal(payments.filter(({ status }) => status === "succeeded").length, sales.length);
+  const strays = matters.filter((matter) => matter.includes(" charge_mismatch ")).length;
+  assert.equal(payments.filter(({ status }) => status === "succeeded").length, sales.length + strays);
+  assert.ok(!refunds.some(({ payment_intent }) => foreign.has(payment_intent as string)));
+  const automatic = payments.filter(({ capture_method }) => capture_method !== "manual").length;
   const refused = matters.filter((matter) => matter.endsWith(REFUSED)).length;
   assert.equal(refused > 0, !OLD_SHOPS && disputes.length > 0);
-  return `${payments.length} attempts to pay, ${sales.length} cards charged, ${refunds.length} refunds to cards, ${disputes.length} disputes, ${matters.length} matters, ${refused} of them refused refunds`;
+  return `${payments.length} attempts to pay, ${automatic} of them without manual capture, ${foreign.size} more in another cluster, ${sales.length} orders paid, ${strays} stray charges, ${refunds.length} refunds to cards, ${disputes.length} disputes, ${matters.length} matters, ${refused} of them refused refunds`;
 }
 
 /** A comparison keeps the stand-in busy for seconds, so the workers go first. The test waits for as long as their backlog changes. */
@@ -187,12 +205,14 @@ async function meetShopWithoutCorrections(directory: string) {
   assert.equal((await cardRefunds(order.reference!)).filter((amount) => amount === 1).length, 1);
 }
 
-test(`${PAYMENTS} card payments end the same in kassa and at Stripe, ${OLD_SHOPS ? "beside old shops" : "or on the list"}`, async (t) => {
+test(`${PAYMENTS} card payments end the same in kassa and at Stripe, ${OLD_SHOPS ? "beside old shops" : OLD_WORKER ? "beside an old worker" : "or on the list"}`, async (t) => {
   if (OLD_SHOPS) await addOldShop(`${OLD_SHOPS}/0.4.0/examples/shop`);
   for (const { sku, price } of ITEMS) await addItem(sku, price, STOCK);
-  await whileKillingPods(visits, async ({ customer, act }) => {
+  await whileKillingPods(visits, async ({ customer, act, hasNeighbour }) => {
     if (customer.gift !== "0") await topUp(customer.id, customer.gift);
-    await act(await customer.order(3), customer);
+    const order = await customer.order(3);
+    if (hasNeighbour) await payInOtherCluster(order, customer);
+    await act(order, customer);
   });
   // A refund makes a worker look at its payment again, which would hide a payment that the worker has forgotten.
   await booksAgree();

@@ -213,6 +213,7 @@ describe("on an account that serves several clusters", () => {
     });
     await worker.kill();
     assert.deepEqual(await cardRefunds(named), []);
+    assert.equal(worker.log().match(/Payments of the cluster "staging" are left alone/g)?.length, 1);
   });
 
   test("a name may have spaces, but not at its ends", () => {

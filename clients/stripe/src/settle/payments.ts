@@ -6,13 +6,14 @@ import { isRefused, type Kassa, type Order } from "kassa-client/exact";
 import Stripe from "stripe";
 import { isSupported, toStripeAmount } from "../currencies.js";
 import { findPayment, isRefusedByStripe } from "../stripe.js";
-import { messageOf } from "../text.js";
+import { messageOf, quote } from "../text.js";
 import { Books, isForeign, isOurs, listDisputes, listRefunds, type Systems } from "./books.js";
 import { correctOrder } from "./corrections.js";
 import { debtMatters } from "./debts.js";
 import { goodsMatters } from "./goods.js";
 import type { Matter } from "./matters.js";
 import { mismatchMatters } from "./mismatches.js";
+import { logOnce } from "./notices.js";
 import { findOrder } from "./orders.js";
 import { ignored, type Settlement } from "./outcomes.js";
 import { payRefunds } from "./refunds.js";
@@ -45,8 +46,14 @@ async function settleOnce(systems: Systems, id: string, warn: Warn): Promise<Set
   const { kassa, stripe } = systems;
   const readAtMs = Date.now();
   const found = await findPayment(stripe, id);
+  if (!found) return ignored();
   // The Stripe account and the cluster may serve other programs too.
-  if (!found || isForeign(systems, found.metadata)) return ignored();
+  if (isForeign(systems, found.metadata)) {
+    // A mistyped name would otherwise hide all the shop's payments without a trace.
+    const line = `Payments of the cluster ${quote(found.metadata.kassa_cluster!)} are left alone, because KASSA_STRIPE_CLUSTER is ${quote(systems.cluster!)}`;
+    logOnce(systems, line, line);
+    return ignored();
+  }
   const ref = found.metadata.kassa_order;
   if (!ref) return paymentWithoutRef(systems, found);
   const named = await findOrder(kassa, ref);

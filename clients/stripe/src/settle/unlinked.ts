@@ -5,6 +5,7 @@ import type { Order } from "kassa-client/exact";
 import Stripe from "stripe";
 import { isRefusedByStripe } from "../stripe.js";
 import { isForeign, isOurs, type Systems } from "./books.js";
+import { logOnce } from "./notices.js";
 import { findOrder } from "./orders.js";
 import { ignored, type Settlement } from "./outcomes.js";
 import { type Obstacle, stepForStray, strayPayment } from "./strays.js";
@@ -13,9 +14,6 @@ import { type Obstacle, stepForStray, strayPayment } from "./strays.js";
 const REPLACEMENTS_MAX = 100;
 /** Stripe has money for the first two. The third ends the matter of an authorization. */
 const LISTED_STATUSES = ["succeeded", "requires_capture", "canceled"];
-
-/** Those whose log already says that Checkout Sessions cannot be read. */
-const warned = new WeakSet<Systems>();
 
 /** The payment has no `metadata.kassa_order`. Stripe does not copy a session's metadata to its payment. */
 export async function paymentWithoutRef(systems: Systems, payment: Stripe.PaymentIntent): Promise<Settlement> {
@@ -81,12 +79,8 @@ async function findSession(systems: Systems, payment_intent: string): Promise<St
   } catch (error) {
     // A restricted key needs this right only in a shop that uses Checkout.
     if (!(error instanceof Stripe.errors.StripePermissionError) && !isRefusedByStripe(error)) throw error;
-    if (!warned.has(systems)) {
-      systems.log(
-        `Cannot read Checkout Sessions, so a charge whose ref is only on its session is not listed: ${error.message}`,
-      );
-    }
-    warned.add(systems);
+    const line = `Cannot read Checkout Sessions, so a charge whose ref is only on its session is not listed: ${error.message}`;
+    logOnce(systems, "sessions", line);
     return undefined;
   }
 }

@@ -56,6 +56,8 @@ test("a failure of the network is repeated, in the words of each host", async (t
     Object.assign(new Error("read"), { code: "ECONNRESET" }),
     new Error("Network connection lost."),
     new Error("internal error; reference = 8c4s1e0kq7"),
+    new Error("Server returned invalid HTTP response: The headers sent by the server are not valid."),
+    new Error("invalid Content-Length header value; cl = x"),
     new Error("read ECONNRESET"),
     new DOMException("The wrapper's own time limit has passed", "AbortError"),
     new DOMException("The operation was aborted due to timeout", "TimeoutError"),

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs a small shop under gunicorn with --preload. The Python client is built from a copy of its folder.
+# Runs a small shop under gunicorn with --preload, and a shop's tests with respx and VCR.py.
+# The Python client is built from a copy of its folder.
 #   gunicorn.sh KASSA
 set -euo pipefail
 
@@ -11,5 +12,7 @@ trap 'rm -rf "$work"' EXIT
 
 cp -R clients/python "$work/client"
 python3 -m venv "$work/venv"
-"$work/venv/bin/pip" install --quiet --constraint clients/python/requirements-dev.txt "$work/client" gunicorn==27.0.1 pytest
+"$work/venv/bin/pip" install --quiet --constraint clients/python/requirements-dev.txt "$work/client" \
+  gunicorn==27.0.1 pytest respx==0.23.1 vcrpy==10.0.0
 "$work/venv/bin/pytest" --quiet -p no:cacheprovider tests/hosts/gunicorn_test.py
+KASSA_TRUST_ANSWERS=1 "$work/venv/bin/pytest" --quiet -p no:cacheprovider tests/hosts/doubles_test.py

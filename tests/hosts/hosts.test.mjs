@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, existsSync, readFileSync } from "node:fs";
+import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
-import { answer, loseAnswer, pass, problem, startProxy } from "../clients/proxy.mjs";
+import { afterForwarding, answer, loseAnswer, pass, problem, startProxy } from "../clients/proxy.mjs";
 
 const { PROJECT, PATH } = process.env;
 const { startKassa } = createRequire(`${PROJECT}/`)("kassa-client/testing");
@@ -66,6 +66,62 @@ for (const [resolution, module, ...extensions] of [
 test("Jest with its defaults", async () => {
   assert.equal(JSON.parse(await run("jest --json jest/")).numPassedTests, 3);
 });
+
+test("doubles of msw and nock that were written for 0.4.0 pass with the variable", async () => {
+  const command = "node --test --test-reporter=tap doubles/shop.test.cjs";
+  assert.match(await run(`env KASSA_TRUST_ANSWERS=1 ${command}`), /# pass 7\n/);
+  await assert.rejects(run(command), /counts as lost.*KASSA_TRUST_ANSWERS/);
+});
+
+for (const command of [
+  "jest timers/jest",
+  "jest --env=jsdom timers/jest",
+  "vitest run timers/vitest",
+  "node --test timers/node.test.mjs",
+]) {
+  test(`calls are merged under the fake timers of ${command}`, () => run(command));
+}
+
+/** The worker can reach only loopback. Returns a function that buys the orders with these ids in one request. */
+async function startWorkerd(t, date, flags, kassaUrl) {
+  const dist = "node_modules/kassa-client/dist";
+  const files = readdirSync(`${PROJECT}/${dist}`, { recursive: true }).filter((name) => name.endsWith(".js"));
+  const module = (name, path) => `(name = "${name}", esModule = embed "${path}")`;
+  const modules = [module("worker.mjs", "workerd/worker.mjs"), ...files.map((name) => module(name, `${dist}/${name}`))];
+  const worker = `modules = [${modules}], compatibilityDate = "${date}", compatibilityFlags = ${JSON.stringify(flags)},
+    bindings = [(name = "KASSA_URL", text = "${kassaUrl}")]`;
+  writeFileSync(
+    `${PROJECT}/workerd.capnp`,
+    `using Workerd = import "/workerd/workerd.capnp";
+    const config :Workerd.Config = (
+      services = [(name = "shop", worker = (${worker})), (name = "internet", network = (allow = ["127.0.0.1/32"]))],
+      sockets = [(name = "http", address = "127.0.0.1:0", http = (), service = "shop")]);`,
+  );
+  // The package's command is a launcher, which passes no signal on.
+  const binary = createRequire(`${PROJECT}/`)("workerd").default;
+  const server = start(t, binary, ["serve", "workerd.capnp", "--control-fd=1"]);
+  for await (const line of createInterface(server.stdout)) {
+    const url = `http://127.0.0.1:${JSON.parse(line).port}`;
+    return async (...ids) => (await fetch(`${url}/?id=${ids.join("&id=")}`)).text();
+  }
+  assert.fail("workerd has ended");
+}
+
+for (const [date, ...flags] of [["2025-06-01"], ["2025-06-01", "nodejs_compat"], ["2026-12-01"]]) {
+  test(`workerd at ${[date, ...flags].join(" with ")} merges each request's calls, and repeats`, PATIENT, async (t) => {
+    const { client, url } = await startShop(t);
+    await client.adjustStock("mug", "b", { count: 100, reason: "" });
+    // workerd's error for a malformed answer does not mention the network.
+    const garble = afterForwarding((_, response) => response.socket.end("no HTTP\r\n\r\n"));
+    const proxy = await startProxy(t, url, [garble, loseAnswer]);
+    const buy = await startWorkerd(t, date, flags, proxy.url);
+    assert.equal(await buy("lost"), "paid");
+    const outcomes = await Promise.all(Array.from({ length: 20 }, (_, n) => buy(`${n}a`, `${n}b`)));
+    assert.deepEqual(new Set(outcomes), new Set(["paid,paid"]));
+    assert.equal(proxy.requests.filter(({ url }) => url === "/v1/orders").length, 20);
+    assert.equal((await client.getItem("mug")).available, 59);
+  });
+}
 
 async function buildAndServe(t, folder, kassaUrl) {
   await run(`next build ${folder}`, kassaUrl);

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs small programs with the packed clients in the hosts that shops use: Next.js, Jest, Bun, Chromium and gunicorn.
-# Each client is built from a copy of its folder.
+# Runs small programs with the packed clients in the hosts that shops use: Next.js, Bun, workerd, Chromium, gunicorn,
+# test runners and their doubles. Each client is built from a copy of its folder.
 #   run.sh KASSA
 set -euo pipefail
 

@@ -29,8 +29,8 @@ interface Thrown {
 /** How Node, browsers, Bun, Deno, workerd and node-fetch word a failure of the network, or a time limit. */
 const NETWORK = /fetch ?(failed|error)|failed to fetch|load failed|sending request|network|connect|socket|timed? ?out/i;
 const SYSTEM_CODE = /\b(ECONN|EHOST|ENET|EPIPE|ENOTFOUND|EAI_|ETIMEDOUT|UND_ERR|FailedToOpenSocket|Malformed_HTTP)/;
-/** All that workerd says about some broken connections and malformed answers. */
-const OF_WORKERD = /^internal error\b/;
+/** How the releases of workerd word a malformed answer, and some broken connections. */
+const OF_WORKERD = /^(internal error|Server returned invalid HTTP|invalid Content-Length header)\b/;
 /** The message of a bug in a wrapper of `fetch` may quote any name. */
 const BUG = /is not (a|an|defined)\b|cannot (read|set) propert|can't access/i;
 

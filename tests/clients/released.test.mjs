@@ -1,22 +1,31 @@
 // Programs that were written against the released clients compile and run with today's. They come from git's history.
 
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { test } from "node:test";
 import { makeFolder, makeProject, typeCheck } from "./project.mjs";
 
-const RELEASE = "72d63d33";
+const RELEASES = { "0.4.0": "72d63d33", "0.5.0": "8176fcc0" };
 const ROOT = `${import.meta.dirname}/../..`;
 
-function extract({ cwd, run }, ...paths) {
-  run("git", "-C", ROOT, "archive", `--output=${cwd}/release.tar`, RELEASE, ...paths);
+function extract(commit, { cwd, run }, ...paths) {
+  run("git", "-C", ROOT, "archive", `--output=${cwd}/release.tar`, commit, ...paths);
   run("tar", "-xf", "release.tar");
 }
 
-test("the released TypeScript types", (t) => {
+function checkTypeScriptTypes(t, commit) {
   const project = makeProject(t);
   const { cwd, run } = project;
-  extract(project, "clients/typescript");
+  extract(commit, project, "clients/typescript");
   run("tsc", "--project", "clients/typescript", "--emitDeclarationOnly", "--outDir", "released");
   writeFileSync(`${cwd}/package.json`, '{ "type": "module" }');
   const read = (file) => readFileSync(`${cwd}/released/${file}`, "utf8");
@@ -42,12 +51,18 @@ test("the released TypeScript types", (t) => {
       `export const fits${n} = (it: today.${type}): released.${type} => it;\n${wide}\n`,
     );
   }
-  typeCheck(project, "check.ts");
-});
+  if (!existsSync(`${cwd}/released/exact`)) return typeCheck(project, "check.ts");
 
-test("the released Python types", (t) => {
+  copyFileSync(`${import.meta.dirname}/types/released-exact.ts`, `${cwd}/exact.ts`);
+  for (const [n, type] of [...types, ...read("exact/types.d.ts").match(/(?<=^export type )\w+/gm)].entries())
+    appendFileSync(`${cwd}/exact.ts`, `export const fits${n} = (it: today.${type}): released.${type} => it;\n`);
+  extract(commit, project, "tests/clients/types/slips.ts");
+  typeCheck(project, "check.ts", "exact.ts", "tests/clients/types/slips.ts");
+}
+
+function checkPythonTypes(t, commit) {
   const folder = makeFolder(t);
-  extract(folder, "clients/python/src");
+  extract(commit, folder, "clients/python/src");
   const program = folder.run(
     "env",
     "PYTHONPATH=clients/python/src",
@@ -57,12 +72,12 @@ test("the released Python types", (t) => {
   assert.match(program, /await it\.place_order\(/);
   writeFileSync(`${folder.cwd}/program.py`, program);
   folder.run("mypy", "--warn-return-any", "program.py");
-});
+}
 
 /** Runs the release's own tests in a tree with its READMEs, and with today's clients. */
-function runReleased(t, program, ...args) {
+function runReleased(t, commit, program, ...args) {
   const folder = makeFolder(t);
-  extract(folder, "tests/clients", "clients/typescript/README.md", "clients/python/README.md");
+  extract(commit, folder, "tests/clients", "clients/typescript/README.md", "clients/python/README.md");
   const [today, copy] = [ROOT, folder.cwd].map((root) => `${root}/clients/typescript`);
   for (const name of ["dist", "package.json"]) cpSync(`${today}/${name}`, `${copy}/${name}`, { recursive: true });
   symlinkSync(`${today}/node_modules`, `${copy}/node_modules`);
@@ -72,12 +87,17 @@ function runReleased(t, program, ...args) {
 const SLOW = { skip: !process.env.LONG && "needs LONG=1" };
 const NODE = ["node", "--test", "--test-concurrency=1", "--test-reporter=tap"];
 
-test("the released READMEs' examples", SLOW, (t) => {
-  assert.match(runReleased(t, ...NODE, "tests/clients/readmes.test.mjs"), /# pass 2\n/);
-});
+for (const [version, commit] of Object.entries(RELEASES)) {
+  test(`the TypeScript types of ${version}`, (t) => checkTypeScriptTypes(t, commit));
+  test(`the Python types of ${version}`, (t) => checkPythonTypes(t, commit));
 
-test("the released scenarios, and the tests of each language", SLOW, (t) => {
-  const report = runReleased(t, ...NODE, "tests/clients/scenarios.test.mjs", "tests/clients/typescript.test.mjs");
-  t.diagnostic(report.match(/# pass [1-9]\d+/)[0]);
-  runReleased(t, "pytest", "--quiet", "tests/clients/test_python.py");
-});
+  test(`the READMEs' examples of ${version}`, SLOW, (t) => {
+    assert.match(runReleased(t, commit, ...NODE, "tests/clients/readmes.test.mjs"), /# pass 2\n/);
+  });
+
+  test(`the scenarios of ${version}, and its tests of each language`, SLOW, (t) => {
+    const files = ["tests/clients/scenarios.test.mjs", "tests/clients/typescript.test.mjs"];
+    t.diagnostic(runReleased(t, commit, ...NODE, ...files).match(/# pass [1-9]\d+/)[0]);
+    runReleased(t, commit, "pytest", "--quiet", "tests/clients/test_python.py");
+  });
+}

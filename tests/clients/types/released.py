@@ -50,9 +50,11 @@ exports = [
 ]
 classes = [it for it in [*exports, kassa_client.testing.Cluster] if inspect.isclass(it)]
 uses = [use for cls in classes if cls.__module__.startswith("kassa_client") for use in uses_of(cls)]
-uses += call_of("verify", kassa_client.verify_webhook, "kassa_client.verify_webhook")
+for name, callee in inspect.getmembers(kassa_client, inspect.isfunction):
+    uses += call_of(f"call_{name}", callee, f"kassa_client.{name}")
 program = "\n".join(uses).replace("._generated.types.", ".types.").replace("NoneType", "None")
+program = re.sub(r"\bellipsis\b", "types.EllipsisType", program)
 # Private modules may move, and a type variable stands for any type.
 program = re.sub(r"~\w+", "Any", re.sub(r"kassa_client\._\w+\.", "kassa_client.", program))
-print("import collections.abc, datetime, decimal, httpx, kassa_client.testing, kassa_client.types, typing")
+print("import collections.abc, datetime, decimal, httpx, kassa_client.testing, kassa_client.types, types, typing")
 print(f"from typing import *\n{program}")

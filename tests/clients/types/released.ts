@@ -12,7 +12,7 @@ export const webhooks: typeof releasedWebhooks = todayWebhooks;
 export const testing: typeof releasedTesting = todayTesting;
 
 /** The compiler lets a method narrow its parameters, so they are compared by themselves. */
-type Arguments<T> = { [Name in keyof T]: T[Name] extends (...args: infer All) => unknown ? All : never };
+export type Arguments<T> = { [Name in keyof T]: T[Name] extends (...args: infer All) => unknown ? All : never };
 export const methods = (all: Arguments<released.Kassa>): Pick<Arguments<today.Kassa>, keyof released.Kassa> => all;
 
 /** A later release may add fields. Every field that was released must still take all its released values. */

@@ -6,9 +6,14 @@ export function readVariable(variable: string): string | undefined {
     process?: { env?: Record<string, string | undefined> };
     Deno?: { permissions?: { querySync?(permission: object): { state: string } } };
   };
-  // Deno would ask its user, or throw.
-  const permission = host.Deno?.permissions?.querySync?.({ name: "env", variable });
-  return permission && permission.state !== "granted" ? undefined : host.process?.env?.[variable];
+  try {
+    // Deno would stop to ask its user.
+    const permission = host.Deno?.permissions?.querySync?.({ name: "env", variable });
+    return permission && permission.state !== "granted" ? undefined : host.process?.env?.[variable];
+  } catch {
+    // A sandbox may forbid both.
+    return undefined;
+  }
 }
 
 /** A host may send a request again when a reused connection breaks, as Chromium and Bun do. Node is known not to. */

@@ -142,7 +142,10 @@ test("after a failed page of Stripe's events, the listing goes on with that page
   await until(() => stripe.read.size === ORDERS);
 });
 
-test("listing and dismissing many matters writes their bytes only a few times, and no crash undoes a dismissal", async (t) => {
+// This test stops the clock, and with it the patience of `until`.
+test("many matters and dismissals write few bytes, and no crash undoes a dismissal", {
+  timeout: 120_000,
+}, async (t) => {
   const { stripe, variables, load, run } = await openShop(t);
   const writes = t.mock.method(fs, "writeFileSync");
   syncBuiltinESMExports();

@@ -153,8 +153,9 @@ test("a released worker skips nothing that today's has left in the middle of its
   const env = variablesWith({ STRIPE_URL: await mock.start(), KASSA_STRIPE_ORDERS: `channel=${channel}` });
   t.after(() => mock.stop());
   const orders = await sell(kassa, 110, channel);
+  const anHourAgo = new Date(Date.now() - 3600 * 1000).toISOString();
   // Only the second page of Stripe's events leads to this payment, and only kassa's feed to the last order.
-  const lost = { ...orders[0]!, ref: "lost-in-a-restore", reference: "pi_lost" };
+  const lost = { ...orders[0]!, ref: "lost-in-a-restore", reference: "pi_lost", created_at: anHourAgo };
   mock.charge([lost, ...orders.slice(0, -1)]);
   const refunded = [orders[0]!, orders[50]!, orders[108]!];
   for (const order of refunded) await refund(order, "new", { amount: "3" });

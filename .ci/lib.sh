@@ -31,6 +31,7 @@ command -v shellcheck >/dev/null || missing+=(shellcheck)
 command -v chromium >/dev/null || missing+=(chromium fonts-dejavu-core)
 command -v chromium-headless-shell >/dev/null || missing+=(chromium-headless-shell)
 command -v ps >/dev/null || missing+=(procps)
+command -v systemd-analyze >/dev/null || missing+=(systemd)
 command -v npm >/dev/null || missing+=(npm)
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 if [ ${#missing[@]} -gt 0 ]; then

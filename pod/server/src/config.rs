@@ -24,8 +24,8 @@ use std::error::Error;
 
 /// Environment variables that kassa reads but that are not configuration keys.
 const NOT_KEYS: [&str; 5] = ["KASSA_CONFIG", "KASSA_TOKEN", "KASSA_LOG", "KASSA_FAILPOINT", "KASSA_URLS"];
-/// Beginnings of the names of variables that the clients' fixtures, the example shops and kassa-stripe read.
-const OF_CLIENTS: [&str; 3] = ["KASSA_BIN", "KASSA_URL", "KASSA_STRIPE_"];
+/// Beginnings of the names of variables that the clients, their fixtures, the example shops and kassa-stripe read.
+const OF_CLIENTS: [&str; 4] = ["KASSA_BIN", "KASSA_URL", "KASSA_TRUST_ANSWERS", "KASSA_STRIPE_"];
 /// Parts of the names of variables that Kubernetes sets for each service, such as `KASSA_SERVICE_HOST`. Such variables cause no
 /// warning about an unknown key.
 const OF_SERVICES: [&str; 3] = ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT_"];

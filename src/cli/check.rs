@@ -15,7 +15,7 @@ use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
 use kassa_runtime::stores::{JOURNAL, NAMES, number};
 use kassa_server::release::{self, OtherRelease};
-use kassa_storage::{Log, OpenError, Report};
+use kassa_storage::{Log, Report};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -111,7 +111,7 @@ fn stores(
                 table.add_row(row(&dir, &report));
                 reports.push((name, report));
             }
-            Err(error) if is_damage(&error) => {
+            Err(error) if error.is_damage() => {
                 table.add_row([dir.display().to_string(), "DAMAGED".to_owned()]);
                 faults.push(error.to_string());
             }
@@ -226,10 +226,4 @@ fn row(dir: &Path, report: &Report) -> Vec<String> {
         report.journals.to_string(),
         format!("{} ({} bytes)", report.table_files, report.table_file_bytes),
     ]
-}
-
-/// Whether the error means damaged data, as opposed to a mistake such as checking a store that is in use.
-const fn is_damage(error: &OpenError) -> bool {
-    matches!(error, OpenError::Damaged(_) | OpenError::Missing { .. })
-        || matches!(error, OpenError::Database { .. } | OpenError::Read { .. })
 }

@@ -37,7 +37,14 @@ pub fn create(file: &Path, contents: &[u8]) -> io::Result<()> {
 pub fn create_dir_all(dir: &Path) -> io::Result<()> {
     let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
     let missing: Vec<&Path> = dir.ancestors().take_while(is_missing).collect();
-    fs::create_dir_all(dir)?;
+    fs::create_dir_all(dir).map_err(|error| {
+        if error.kind() != ErrorKind::AlreadyExists {
+            return error;
+        }
+        // The standard library says "File exists" for any name that it cannot confirm as a directory, even if the reason is
+        // a file system that has shut down.
+        fs::metadata(dir).err().unwrap_or_else(|| rustix::io::Errno::NOTDIR.into())
+    })?;
     if missing.is_empty() {
         // The directory's creator may not have synced its name. An error is ignored, because the parent of a mount
         // point lies on another file system, which may be read-only.

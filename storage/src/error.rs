@@ -1,5 +1,5 @@
-//! The errors of each boundary: opening, reading, committing. Each text is one line that says what
-//! is wrong, with which file, and how to mend it.
+//! The errors of each boundary: opening, reading, committing. Each text is one line that says what is wrong, and with which
+//! file. It names a remedy only if that fits every cluster: whether damage can be refilled is for the caller to say.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,16 +22,13 @@ pub enum OpenError {
     NoPlaceForCopy { dir: PathBuf, tried: String },
     #[error("{} holds no store", dir.display())]
     Missing { dir: PathBuf },
-    #[error("{0}: refill this pod under a new disk id (move the directory away)")]
+    #[error("{0}")]
     Damaged(#[from] Damage),
     #[error("{}: {source}: mend the disk or its permissions", path.display())]
     Io { path: PathBuf, source: io::Error },
-    #[error(
-        "{}: the database does not open: {}: {}",
-        dir.display(), cause(source), remedy(source)
-    )]
+    #[error("{}: the database does not open: {}{}", dir.display(), cause(source), remedy(source))]
     Database { dir: PathBuf, source: fjall::Error },
-    #[error("{}: {source}", dir.display())]
+    #[error("{}: {}", dir.display(), unread(source))]
     Read { dir: PathBuf, source: ReadError },
 }
 
@@ -39,10 +36,33 @@ impl OpenError {
     /// Whether opening failed for lack of disk space. Unlike damage, this is temporary and loses no data.
     #[must_use]
     pub fn lacks_room(&self) -> bool {
-        if let Self::Database { source, .. } = self {
-            return io_of(source).is_some_and(lacks_room);
+        self.system_error().is_some_and(lacks_room)
+    }
+
+    /// The error of the operating system, if a call failed. Such an error says nothing about the data.
+    #[must_use]
+    pub fn system_error(&self) -> Option<&io::Error> {
+        match self {
+            Self::Io { source, .. } => Some(source),
+            Self::Database { source, .. } | Self::Read { source: ReadError::Database(source), .. } => {
+                system_error(source)
+            }
+            Self::Locked { .. }
+            | Self::OtherFormat { .. }
+            | Self::Foreign { .. }
+            | Self::Stray { .. }
+            | Self::NoPlaceForCopy { .. }
+            | Self::Missing { .. }
+            | Self::Damaged(_)
+            | Self::Read { .. } => None,
         }
-        matches!(self, Self::Io { source, .. } if lacks_room(source))
+    }
+
+    /// Whether the store's files are corrupt or missing.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged(_) | Self::Missing { .. } | Self::Database { .. } | Self::Read { .. })
+            && self.system_error().is_none()
     }
 
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self + '_ {
@@ -69,9 +89,9 @@ impl Damage {
 /// Why something could not be read. The pod must stop: it may not go on from guessed state.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    #[error("the database cannot be read: {0}: refill this pod under a new disk id")]
+    #[error("the database cannot be read: {}: start this pod again, which checks its files", cause(.0))]
     Database(#[from] fjall::Error),
-    #[error("acknowledged data is missing: {0}: refill this pod under a new disk id")]
+    #[error("acknowledged data is missing: {0}")]
     Missing(String),
     #[error("a key that is in the store was taken for missing: start the pod again, and report this")]
     Forgotten,
@@ -108,6 +128,22 @@ fn io_of(error: &fjall::Error) -> Option<&io::Error> {
     }
 }
 
+/// fjall also reports missing files and undecodable bytes as IO errors. Those are damage.
+fn system_error(error: &fjall::Error) -> Option<&io::Error> {
+    let is_of_system = |error: &&io::Error| error.raw_os_error().is_some() || lacks_room(error);
+    io_of(error).filter(is_of_system).filter(|error| error.kind() != io::ErrorKind::NotFound)
+}
+
+/// Describes a read that failed while a store was opened, when another start would not help.
+fn unread(error: &ReadError) -> String {
+    match error {
+        ReadError::Database(error) => {
+            format!("the database cannot be read: {}{}", cause(error), remedy(error))
+        }
+        ReadError::Missing(_) | ReadError::Forgotten => error.to_string(),
+    }
+}
+
 /// A readable description of a fjall error. fjall's own `Display` prints debug notation.
 fn cause(error: &fjall::Error) -> String {
     if matches!(error, fjall::Error::Poisoned) {
@@ -117,9 +153,29 @@ fn cause(error: &fjall::Error) -> String {
 }
 
 fn remedy(error: &fjall::Error) -> &'static str {
-    if io_of(error).is_some() {
-        "mend the disk, then start this pod again"
-    } else {
-        "refill this pod under a new disk id (move the directory away)"
+    if system_error(error).is_some() { ": mend the disk or its permissions" } else { "" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rustix::io::Errno;
+
+    #[test]
+    fn a_failed_call_inside_the_database_is_no_damage() {
+        let errors = |source: fn() -> io::Error| {
+            let dir = PathBuf::from("stock");
+            [
+                OpenError::Database { dir: dir.clone(), source: source().into() },
+                OpenError::Read { dir, source: ReadError::Database(source().into()) },
+            ]
+        };
+        for error in errors(|| Errno::IO.into()) {
+            assert!(!error.is_damage() && error.to_string().contains("mend the disk"), "{error}");
+        }
+        let damaged = [errors(|| Errno::NOENT.into()), errors(|| io::ErrorKind::UnexpectedEof.into())];
+        for error in damaged.iter().flatten() {
+            assert!(error.is_damage() && !error.to_string().contains("mend the disk"), "{error}");
+        }
     }
 }

@@ -20,7 +20,7 @@ pub enum Fault {
     CommitStalled { dir: PathBuf, waited: Duration },
     #[error("{}: {source}: stopping; mend the disk, then start this pod again", dir.display())]
     Marker { dir: PathBuf, source: io::Error },
-    #[error(transparent)]
+    #[error("{0}: stopping; start this pod again, which checks its files")]
     Scrub(OpenError),
     #[error(transparent)]
     Compaction(CommitError),

@@ -64,17 +64,15 @@ done
 stop
 whole
 
-# A start that cannot write what it has to: for want of room it is tried again (70), otherwise it is not (4).
+# A start that cannot write what it has to ends with 70, since the data is whole and another start may succeed.
 for calls in write fsync; do
   for error in EIO ENOSPC; do
     for path in stock/kassa.new order/kassa.new; do
       code=0
       strace -f -qq -o /dev/null -P "$data/pod-0/$path" -e trace="$calls" -e inject="$calls:error=$error" \
         "$kassa" serve --config "$data/pod-0/kassa.toml" >"$work/start" 2>&1 || code=$?
-      expected=4
-      [ "$error" = EIO ] || expected=70
       said=$(grep '^kassa: ' "$work/start") || fail "it says nothing: $(cat "$work/start")"
-      [ "$code" = "$expected" ] || fail "a start ended with $code: $said"
+      [ "$code" = 70 ] || fail "a start ended with $code: $said"
       case $said in
       *"$data/pod-0/${path%/*}"*"${says[$error]}"*) ;;
       *) fail "it does not say which store, or why: $said" ;;

@@ -5,6 +5,7 @@
 //! was done, and health checks say what the pod is waiting for.
 
 pub mod access;
+mod advice;
 mod args;
 mod directory;
 mod links;

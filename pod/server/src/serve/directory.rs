@@ -1,16 +1,17 @@
 //! Opens a pod's directory: takes its lock, reads the identity file (which says whose disk this is), and opens the stores.
 //! Opening the stores writes to them. So all possible checks come first, and leave the stores unchanged if they fail.
 
-use super::terms;
+use super::{advice, terms};
 use crate::config::Config;
 use crate::release;
 use kassa_contract::fail;
-use kassa_fabric::identity::{Identity, IdentityError};
+use kassa_fabric::identity::Identity;
 use kassa_node::log::Logged;
-use kassa_runtime::stores::{Stores, directories, lacks_room};
-use kassa_storage::OpenError;
+use kassa_runtime::stores::{Stores, directories};
+use kassa_storage::{OpenError, litter};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::File;
+use std::io::ErrorKind;
 use std::time::Duration;
 
 /// If a commit to the disk takes longer than this, the disk counts as failed, and the pod stops itself.
@@ -27,7 +28,7 @@ impl OpenDirectory {
     pub fn open(config: &Config) -> anyhow::Result<Self> {
         let data = &config.data;
         let shown = data.display();
-        let io = |error: std::io::Error| fail::disk(format!("{shown}: {error}"), lacks_room(&error));
+        let io = |error: std::io::Error| advice::of_io(data, &error);
         kassa_storage::durable::create_dir_all(data).map_err(io)?;
         let lock = File::open(data).map_err(io)?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
@@ -37,9 +38,17 @@ impl OpenDirectory {
                 io(error.into())
             }
         })?;
+        // `Identity::load` would take a store that cannot be listed for an empty one.
+        for store in directories(data) {
+            if let Err(error) = litter::entries(&store)
+                && error.kind() != ErrorKind::NotFound
+            {
+                return Err(advice::of_io(&store, &error).into());
+            }
+        }
         release::require_current(data).map_err(|other| fail::refused(other.to_string()))?;
         let identity = Identity::load(data, config.pod, &directories(data), &terms::fixed(config))
-            .map_err(identity_failure)?;
+            .map_err(|error| advice::of_identity(config, error))?;
         if let Some(formed) = &identity.formed
             && !formed.disks.keys().eq(&config.first_pods())
         {
@@ -51,7 +60,7 @@ impl OpenDirectory {
             .into());
         }
         let stall_max = config.retired.commit_stall.unwrap_or(COMMIT_STALL);
-        let opening = |error: OpenError| fail::disk(error.to_string(), error.lacks_room());
+        let opening = |error: OpenError| advice::of_store(config, &error);
         let stores =
             Stores::inspect(data, config.pod, identity.formed.is_some(), stall_max).map_err(opening)?;
         let records = stores.log.records();
@@ -60,23 +69,14 @@ impl OpenDirectory {
                 .map_err(|error| fail::refused(format!("{shown}: {error}")))?;
         }
         if identity.formed.is_none() && !records.is_empty() {
-            return Err(fail::refused(format!(
+            let what = format!(
                 "{shown}: the stores hold data, but the identity says that the pod never joined a cluster: \
-                 put the right identity back, or refill the pod in a new directory"
-            ))
-            .into());
+                 put the right identity back, if you have it"
+            );
+            return Err(advice::damaged(config, what).into());
         }
         let stores = stores.open().map_err(opening)?;
         std::fs::write(data.join("pid"), format!("{}\n", std::process::id())).map_err(io)?;
         Ok(Self { identity, stores, lock })
-    }
-}
-
-pub fn identity_failure(error: IdentityError) -> fail::Failure {
-    let message = error.to_string();
-    match error {
-        IdentityError::Configuration(_) => fail::usage(message),
-        IdentityError::Io { source, .. } => fail::disk(message, lacks_room(&source)),
-        IdentityError::OtherVersion(_) | IdentityError::Refused(_) => fail::refused(message),
     }
 }

@@ -120,10 +120,14 @@ fn unreadable(dir: &Path, error: &OpenError) -> Failure {
         && damage.file.starts_with(dir.join(JOURNAL))
     {
         fail::impossible(format!("{damage}\nleave {shown} out; or, {HOW_TO_SALVAGE}"))
-    } else if matches!(error, OpenError::NoPlaceForCopy { .. }) {
-        fail::impossible(error.to_string())
+    } else if error.is_damage() {
+        fail::impossible(format!("{error}\nkeep {shown}, but leave it out"))
+    } else if error.system_error().is_some() {
+        fail::impossible(format!(
+            "{error}\nleave {shown} out only if that fails, since it may have the newest data"
+        ))
     } else {
-        fail::impossible(format!("{error}\nleave {shown} out, or stop the pod"))
+        fail::impossible(error.to_string())
     }
 }
 

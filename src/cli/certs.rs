@@ -60,7 +60,7 @@ Example:
   kassa certs init certs
   kassa certs init certs --kubernetes | kubectl apply -n kassa -f -    for cert-manager, as a CA issuer")]
 struct InitArgs {
-    /// The directory for ca.crt and ca.key, neither of which may exist yet
+    /// The directory for ca.crt and ca.key. It must not have a CA yet
     dir: PathBuf,
     /// For how many days the CA is valid
     #[arg(long, default_value_t = CA_DAYS, value_parser = clap::value_parser!(u16).range(1..))]
@@ -109,8 +109,7 @@ struct EnsureArgs {
 pub fn run(args: &CertsArgs) -> anyhow::Result<Exit> {
     match &args.command {
         CertsCommand::Init(InitArgs { dir, days, kubernetes }) => {
-            certificates::authority(dir, *days)?;
-            say(&format!("a new CA is in {}; keep ca.key safe. Next: `kassa certs leaf`", dir.display()));
+            say(&format!("{}; keep ca.key safe. Next: `kassa certs leaf`", make_authority(dir, *days)?));
             if *kubernetes {
                 print_secret(
                     "kassa-ca",
@@ -137,19 +136,35 @@ pub fn run(args: &CertsArgs) -> anyhow::Result<Exit> {
 }
 
 /// Makes the CA and the pods' certificate in `dir` if they are missing. Renews the certificate if it expires soon.
+/// Finishes what an interrupted command has begun.
 ///
 /// # Errors
 /// If a file cannot be read or written.
 pub fn ensure(dir: &Path) -> anyhow::Result<()> {
-    if !dir.join("ca.crt").exists() && !dir.join("ca.key").exists() {
-        certificates::authority(dir, CA_DAYS)?;
-        say(&format!("a new CA is in {}", dir.display()));
+    let is_new = ["ca.crt", "ca.key"].iter().all(|name| !dir.join(name).exists());
+    if is_new || certificates::has_unfinished_authority(dir) {
+        say(&make_authority(dir, CA_DAYS)?);
+    }
+    if certificates::finish_leaf(dir)? {
+        say(&format!("the certificate of an interrupted command is now in place in {}", dir.display()));
     }
     if certificates::days_left(dir)?.is_none_or(|days| days < u64::from(RENEW_DAYS)) {
         certificates::leaf(dir, dir, LEAF_DAYS, true)?;
         say(&format!("a new certificate for pods is in {}", dir.display()));
     }
     Ok(())
+}
+
+/// Returns what to tell the user.
+fn make_authority(dir: &Path, days: u16) -> anyhow::Result<String> {
+    let had_key = certificates::has_unfinished_authority(dir);
+    certificates::authority(dir, days)?;
+    let shown = dir.display();
+    Ok(if had_key {
+        format!("{shown} had a CA's key but no certificate, so ca.crt was made for that key")
+    } else {
+        format!("a new CA is in {shown}")
+    })
 }
 
 fn print_leaf(dir: &Path) -> anyhow::Result<()> {

@@ -5,7 +5,7 @@ use clap::Args;
 use comfy_table::{Table, presets};
 use kassa_books::recovery::{Repairs, Uncovered};
 use kassa_books::shapes;
-use kassa_contract::fail::{self, Exit};
+use kassa_contract::fail::Exit;
 use kassa_contract::items::split_account;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderName, UnitsByAccount};
@@ -47,9 +47,7 @@ pub struct RecoverArgs {
 /// # Errors
 /// If a directory cannot be used, the directories do not belong together, or no copy of a shard is left.
 pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
-    if args.into.exists() {
-        return Err(fail::usage(format!("--into {}: it is there already", args.into.display())).into());
-    }
+    data::workspace::require_new(&args.into)?;
     let (summary, truncated) = if args.truncate_logs {
         recover::run_truncating_logs(&args.dir, &args.into).map(|(summary, logs)| (summary, Some(logs)))?
     } else {

@@ -7,7 +7,7 @@ use kassa_books::shapes;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::{print, text};
 use kassa_maintenance::backup::restore::{self, Options, Summary};
-use kassa_maintenance::data::RESTORED;
+use kassa_maintenance::data::{RESTORED, workspace};
 use kassa_maintenance::target::Location;
 use kassa_runtime::stores::SHARDS_MAX;
 use kassa_server::config::Config;
@@ -53,9 +53,9 @@ pub struct RestoreArgs {
 /// If the backup cannot be read or lacks that time, or the directories cannot be written.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<Exit> {
     let place = Location::parse(&args.backup)?;
-    if args.pod.is_none() && args.into.symlink_metadata().is_ok() {
-        return Err(fail::usage(format!("--into {}: it is there already", args.into.display())).into());
-    } else if args.pod.is_some() && args.at.as_deref().is_some_and(time::is_relative) {
+    if args.pod.is_none() {
+        workspace::require_new(&args.into)?;
+    } else if args.at.as_deref().is_some_and(time::is_relative) {
         return Err(
             fail::usage("--at: with --pod, all pods need the same time, so give it with its date").into()
         );

@@ -31,6 +31,7 @@ use kassa_client::trial::Trial;
 use kassa_client::{Target, Token, status};
 use kassa_contract::exit::say;
 use kassa_contract::fail;
+use kassa_fabric::identity::Identity;
 use kassa_server::config::Config;
 use kassa_supervisor::children::Spec;
 use kassa_supervisor::prepared::{self, Prepared, PreparedFront};
@@ -195,15 +196,17 @@ fn targets(ports: &[u16], token: Option<&Token>) -> Vec<Target> {
     ports.iter().map(|&port| Target::local(port).with_token(token)).collect()
 }
 
-/// The numbers of the pods to start. A new cluster starts the first `with` pods. An existing cluster starts each pod that has a
-/// directory, since `kassa scale` may have changed its size. The first `replicas` pods always start: they never leave, so a missing
-/// directory means a lost disk.
-fn pods_here(all: &[Spec], with: usize, replicas: usize) -> Vec<u8> {
+/// The numbers of the pods to start: each pod that has a directory, since `kassa scale` may have changed the cluster's size.
+///
+/// Until the cluster has formed, all `founders` start too, since an interrupted first start may have made only some of their
+/// directories. Afterwards the first `replicas` pods do: they never leave, so a missing directory means a lost disk.
+fn pods_here(all: &[Spec], founders: usize, replicas: usize) -> Vec<u8> {
     let has_directory = |spec: &Spec| spec.log.parent().is_some_and(kassa_maintenance::data::is_used);
-    let is_new = !all.iter().any(has_directory);
-    let is_here = |number: usize, spec| {
-        if is_new { number < with } else { number < replicas || has_directory(spec) }
-    };
+    // A damaged identity may be that of a member.
+    let has_not_joined = |dir| Identity::read(dir).is_ok_and(|it| it.is_none_or(|it| it.formed.is_none()));
+    let is_new = all.iter().filter_map(|spec| spec.log.parent()).all(has_not_joined);
+    let needed = if is_new { founders } else { replicas };
+    let is_here = |number: usize, spec| number < needed || has_directory(spec);
     (0..)
         .zip(all)
         .filter(|(number, spec)| is_here(usize::from(*number), spec))

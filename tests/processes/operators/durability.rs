@@ -1,12 +1,11 @@
 //! When a command reports success, its files would survive a power cut. The test follows the system calls with strace.
 
-use kassa_testkit::{
-    Process, Up, eventually, expect, files, find_program, heavy_turn, kassa, read, report_skip, run, scratch,
-};
+use super::strace::Strace;
+use kassa_testkit::{Process, Up, eventually, expect, files, heavy_turn, kassa, read, scratch, spawn};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 /// No start and no command needs these files to survive: each is written anew, or is only for people.
 const DISPENSABLE: [&str; 3] = ["log", "pid", "filter"];
@@ -57,18 +56,10 @@ struct Trace {
 
 impl Trace {
     /// Also returns the command to run in place of `command`.
-    fn of(command: &Command, root: &Path) -> (Self, Command) {
+    fn of(strace: &Strace, command: &Command, root: &Path) -> (Self, Command) {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let mut traced = Command::new(find_program("strace").unwrap());
-        // With -D, kassa stays the test's child and gets its signals.
-        traced.args([
-            "-D",
-            "-fyzq",
-            "-s200",
-            "--trace=/^(open|mkdir|unlink|rename|write|f(data)?sync)",
-            "-o",
-        ]);
-        traced.arg(file.path()).arg(command.get_program()).args(command.get_args()).env("PATH", "");
+        let calls = "--trace=/^(open|mkdir|unlink|rename|write|f(data)?sync)";
+        let traced = strace.around(command, &["-fyzq", "-s200", calls, "-o", file.path().to_str().unwrap()]);
         (Self { root: root.to_owned(), file, files_before: files(root) }, traced)
     }
 
@@ -93,10 +84,7 @@ impl Trace {
 
 #[test]
 fn files_are_synced_before_a_command_reports_success() {
-    let Some(strace) = find_program("strace") else { return };
-    if run(Command::new(strace).arg("true")).code != Some(0) {
-        return report_skip("this machine allows no tracing");
-    }
+    let Some(strace) = Strace::find() else { return };
     let (_turn, dir) = (heavy_turn(), scratch());
     let root = dir.path().canonicalize().unwrap();
     let command = |line: &str| {
@@ -105,7 +93,7 @@ fn files_are_synced_before_a_command_reports_success() {
         command
     };
     let run_traced = |line: &str, success: &str| {
-        let (trace, mut traced) = Trace::of(&command(line), &root);
+        let (trace, mut traced) = Trace::of(&strace, &command(line), &root);
         expect(0, &mut traced);
         trace.at_risk(success)
     };
@@ -116,10 +104,15 @@ fn files_are_synced_before_a_command_reports_success() {
     at_risk.extend(run_traced("certs init ~/b/tls", "+++ exited"));
 
     let data = root.join("c/data");
-    let (trace, traced) = Trace::of(&Up::command(&data, &["--pods", "1", "--tls"]), &root);
+    let (trace, traced) = Trace::of(&strace, &Up::command(&data, &["--pods", "1", "--tls"]), &root);
     let up = Up::start_with(traced, &data);
     at_risk.extend(trace.at_risk("kassa is ready"));
     at_risk.extend(run_traced("backup ~/d/backup --data ~/c/data", "can be restored"));
+
+    let (trace, mut traced) = Trace::of(&strace, &command("export items --data ~/c/data"), &root);
+    traced.stdout(fs::File::create(root.join("items.csv")).unwrap()).stderr(Stdio::null());
+    assert!(spawn(&mut traced).wait().unwrap().success());
+    at_risk.extend(trace.at_risk("exported 0 records"));
 
     // The feed is empty, so the receiver gets no request.
     let url = format!("http://127.0.0.1:{}", up.port);
@@ -128,7 +121,7 @@ fn files_are_synced_before_a_command_reports_success() {
     );
     fs::write(root.join("webhooks.toml"), config).unwrap();
     fs::write(root.join("secret"), format!("whsec_{}", "A".repeat(32))).unwrap();
-    let (trace, traced) = Trace::of(&command("webhooks --config ~/webhooks.toml"), &root);
+    let (trace, traced) = Trace::of(&strace, &command("webhooks --config ~/webhooks.toml"), &root);
     let webhooks = Process::start(traced, 0);
     at_risk.extend(trace.at_risk("delivering the events"));
     drop(webhooks);

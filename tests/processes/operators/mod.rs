@@ -1,5 +1,6 @@
 //! What operators are told by commands, logs and exported traces is true, and is only text.
 
+mod advice;
 mod backup;
 mod bench;
 mod books;
@@ -8,9 +9,11 @@ mod collector;
 mod durability;
 mod import;
 mod import_files;
+mod interrupted;
 mod recover;
 mod scale;
 mod status;
+mod strace;
 mod text;
 mod tokens;
 mod torn_logs;

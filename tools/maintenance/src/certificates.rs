@@ -1,6 +1,10 @@
 //! Creates a certificate authority (CA), and the certificates that pods use for TLS between each other.
+//!
+//! A key and its certificate are two files, so a power cut can come between them. The next command finishes the pair: a CA's
+//! certificate is made anew from its key, and a pod's certificate waits under its temporary name.
 
 use kassa_contract::fail::{self, Failure};
+use kassa_contract::shell;
 use kassa_fabric::tls::{self, Files, Tls};
 use kassa_storage::durable;
 use kassa_supervisor::files::BEING_WRITTEN;
@@ -8,7 +12,9 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
     KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, date_time_ymd,
 };
-use std::path::Path;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const DAY_S: u64 = 24 * 60 * 60;
@@ -17,16 +23,34 @@ const CLOCKS_DIFFER: Duration = Duration::from_secs(60 * 60);
 const READABLE: u32 = 0o644;
 const SECRET: u32 = 0o600;
 
-/// Makes a CA: `ca.crt` and `ca.key` in `dir`.
+/// Makes a CA: `ca.crt` and `ca.key` in `dir`. Keeps the key of [an unfinished CA](has_unfinished_authority).
 ///
 /// # Errors
 /// If `dir` already has a CA, or a file cannot be written.
 pub fn authority(dir: &Path, days: u16) -> Result<(), Failure> {
-    keep_what_is_there(dir, &["ca.crt", "ca.key"], "a CA is never replaced: choose another directory")?;
-    let key = new_key()?;
+    let key = if has_unfinished_authority(dir) {
+        authority_key(dir)?
+    } else {
+        keep_what_is_there(dir, &["ca.crt", "ca.key"], "a CA is never replaced: choose another directory")?;
+        let key = new_key()?;
+        write(dir, "ca.key", &key.serialize_pem(), SECRET)?;
+        key
+    };
     let certificate = valid(authority_params(), days).self_signed(&key).map_err(cannot)?;
-    write(dir, "ca.key", &key.serialize_pem(), SECRET)?;
     write(dir, "ca.crt", &certificate.pem(), READABLE)
+}
+
+/// Whether `dir` has a CA's key and no certificate at all, as an interrupted [`authority`] leaves it.
+#[must_use]
+pub fn has_unfinished_authority(dir: &Path) -> bool {
+    let is_absent =
+        |name| dir.join(name).symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound);
+    dir.join("ca.key").exists() && is_absent("ca.crt") && is_absent("tls.crt")
+}
+
+fn authority_key(dir: &Path) -> Result<KeyPair, Failure> {
+    KeyPair::from_pem(&read(dir, "ca.key")?)
+        .map_err(|error| fail::usage(format!("{}: {error}", dir.join("ca.key").display())))
 }
 
 /// The parameters of every CA that kassa makes. They never differ, so code that signs with an existing CA can rebuild them
@@ -46,11 +70,11 @@ fn authority_params() -> CertificateParams {
 /// If `out` has a certificate and `replace` is false, if pods that trust the CAs in `out` would refuse the new certificate, or if
 /// a file cannot be read or written.
 pub fn leaf(ca: &Path, out: &Path, days: u16, replace: bool) -> Result<(), Failure> {
-    if !replace {
+    let was_interrupted = finish_leaf(out)?;
+    if !replace && !was_interrupted {
         keep_what_is_there(out, &["tls.crt", "tls.key"], "--replace replaces the certificate and its key")?;
     }
-    let ca_key = KeyPair::from_pem(&read(ca, "ca.key")?)
-        .map_err(|error| fail::usage(format!("{}: {error}", ca.join("ca.key").display())))?;
+    let ca_key = authority_key(ca)?;
     let params = CertificateParams::new(vec![tls::NAME.to_owned()]).map_err(cannot)?;
     let mut params = valid(params, days);
     params.distinguished_name = DistinguishedName::new();
@@ -69,8 +93,27 @@ pub fn leaf(ca: &Path, out: &Path, days: u16, replace: bool) -> Result<(), Failu
     if !has_ca {
         write(out, "ca.crt", &trusted, READABLE)?;
     }
+    // The certificate is on the disk before its key replaces the old key, so that `finish_leaf` can always go on.
+    let (file, staged) = (out.join("tls.crt"), temporary(out, "tls.crt"));
+    durable::stage(&staged, certificate.as_bytes(), READABLE)
+        .and_then(|()| durable::sync_parent(&staged))
+        .map_err(unwritten(&file))?;
     write(out, "tls.key", &key, SECRET)?;
-    write(out, "tls.crt", &certificate, READABLE)
+    durable::rename(&staged, &file).map_err(unwritten(&file))
+}
+
+/// Puts a certificate in place that an interrupted [`leaf`] has left under its temporary name, if that certificate belongs
+/// to `tls.key`. Returns whether there was one.
+///
+/// # Errors
+/// If the certificate cannot be renamed.
+pub fn finish_leaf(dir: &Path) -> Result<bool, Failure> {
+    let (files, staged) = (Files::named_in(dir), temporary(dir, "tls.crt"));
+    let is_pair = Tls::open(Files { cert: staged.clone(), ..Files::named_in(dir) }).is_ok();
+    if is_pair {
+        durable::rename(&staged, &files.cert).map_err(unwritten(&files.cert))?;
+    }
+    Ok(is_pair)
 }
 
 /// The days until the certificate in `dir` expires. `None` if there is no certificate.
@@ -82,7 +125,15 @@ pub fn days_left(dir: &Path) -> Result<Option<u64>, Failure> {
     if !files.cert.exists() || !files.key.exists() {
         return Ok(None);
     }
-    let tls = Tls::open(files).map_err(|error| fail::usage(error.to_string()))?;
+    let has_authority = files.ca.exists() && dir.join("ca.key").exists();
+    let tls = Tls::open(files).map_err(|error| {
+        let advice = if has_authority {
+            format!("`kassa certs leaf {} --replace` replaces tls.crt and tls.key", shell::path(dir))
+        } else {
+            "put the files back that belong together, or choose another directory".to_owned()
+        };
+        fail::usage(format!("{error}\n{advice}"))
+    })?;
     Ok(Some(tls.status().expires_at_s.saturating_sub(since_1970().as_secs()) / DAY_S))
 }
 
@@ -115,21 +166,32 @@ fn keep_what_is_there(dir: &Path, names: &[&str], advice: &str) -> Result<(), Fa
 
 fn read(dir: &Path, name: &str) -> Result<String, Failure> {
     let file = dir.join(name);
-    std::fs::read_to_string(&file).map_err(|error| {
-        fail::usage(format!(
-            "{}: {error}\n`kassa certs init {}` makes a CA",
-            file.display(),
-            kassa_contract::shell::path(dir)
-        ))
+    fs::read_to_string(&file).map_err(|error| {
+        let advice = if error.kind() != ErrorKind::NotFound {
+            "mend the disk or the file's permissions".to_owned()
+        } else if dir.join("ca.crt").exists() || dir.join("tls.crt").exists() {
+            "put that file back, or make a new CA in another directory".to_owned()
+        } else {
+            format!("`kassa certs init {}` makes a CA", shell::path(dir))
+        };
+        fail::usage(format!("{}: {error}\n{advice}", file.display()))
     })
 }
 
 /// Replaces a file durably. The file has its `mode` from the start, so other users can never read a secret.
 fn write(dir: &Path, name: &str, text: &str, mode: u32) -> Result<(), Failure> {
-    let (file, beside) = (dir.join(name), dir.join(format!("{name}{BEING_WRITTEN}")));
+    let file = dir.join(name);
     durable::create_dir_all(dir)
-        .and_then(|()| durable::replace(&file, &beside, text.as_bytes(), mode))
-        .map_err(|error| fail::impossible(format!("{} cannot be written: {error}", file.display())))
+        .and_then(|()| durable::replace(&file, &temporary(dir, name), text.as_bytes(), mode))
+        .map_err(unwritten(&file))
+}
+
+fn temporary(dir: &Path, name: &str) -> PathBuf {
+    dir.join(format!("{name}{BEING_WRITTEN}"))
+}
+
+fn unwritten(file: &Path) -> impl FnOnce(io::Error) -> Failure + '_ {
+    |error| fail::impossible(format!("{} cannot be written: {error}", file.display()))
 }
 
 #[cfg(test)]

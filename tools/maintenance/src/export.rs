@@ -94,6 +94,7 @@ pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyh
             check_closing_time(&books, &settled, to)?;
         }
         let (shards, mut out) = (export::shards(&books, modules), Output::new(format, header));
+        let unwritten = |error| fail::impossible(format!("the output cannot be written: {error}"));
         let mut progress = progress::show("exporting");
         for (done, &shard) in (1..).zip(&shards) {
             let read = write_shard(&books, &settled, shard, table, period, &mut out).await;
@@ -101,11 +102,11 @@ pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyh
             match out.flush() {
                 // A reader such as `head` has closed the pipe because it needs no more.
                 Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(Exit::Done),
-                other => other
-                    .map_err(|error| fail::impossible(format!("the output cannot be written: {error}")))?,
+                other => other.map_err(unwritten)?,
             }
             progress(done, shards.len() as u64);
         }
+        output::sync().map_err(unwritten)?;
         drop(progress);
 
         let as_of = closing.map_or(settled.cut.time, |to| LedgerTime(to.0 - 1));

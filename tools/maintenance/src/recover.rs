@@ -6,7 +6,7 @@
 use crate::data::new_cluster::Disks;
 use crate::data::stopped::StoppedPod;
 use crate::data::workspace::{Workspace, write_file};
-use crate::data::{self, LAYOUT, MEMORY_BYTES};
+use crate::data::{self, LAYOUT, MEMORY_BYTES, RESTORED};
 use anyhow::Context;
 use kassa_books::backup::restore::Tables;
 use kassa_books::recovery::{self, Plan, Repairs};
@@ -85,15 +85,25 @@ fn recover(
     merge_carts(&mut left, &sources);
     let pods = &left[0].node.shards().placement()[&Shard::CLUSTER];
     let repairs = write(&workspace, &left, &sources)?;
-    let layout = left[0].dir.parent().map(|parent| parent.join(LAYOUT)).filter(|layout| layout.is_file());
-    if let Some(layout) = &layout {
-        let text = std::fs::read(layout).with_context(|| layout.display().to_string())?;
-        write_file(&workspace.output().join(LAYOUT), &text)?;
-    }
+    copy_files_of_up(&left, &workspace)?;
     workspace.finish(into)?;
     let dirs: Vec<_> = left.iter().map(|left| (left.dir.clone(), left.identity.pod)).collect();
     let missing = pods.iter().copied().filter(|pod| dirs.iter().all(|(_, given)| given != pod)).collect();
     Ok(Summary { dirs, sources, missing, repairs })
+}
+
+/// If the pods are of `kassa up`, copies the files in which that command finds the cluster's size and settings.
+fn copy_files_of_up(left: &[StoppedPod], workspace: &Workspace) -> anyhow::Result<()> {
+    let mut parents = left.iter().filter_map(|pod| pod.dir.parent());
+    let Some(data) = parents.find(|parent| parent.join(LAYOUT).is_file()) else { return Ok(()) };
+    for name in [LAYOUT, RESTORED] {
+        let file = data.join(name);
+        if file.exists() {
+            let text = std::fs::read(&file).with_context(|| file.display().to_string())?;
+            write_file(&workspace.output().join(name), &text)?;
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the directories belong to one cluster, and that no pod appears twice. Also refuses directories whose data has

@@ -14,6 +14,7 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
 use std::fs::File;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 /// The text with which the marker file `cluster.toml` begins.
@@ -132,13 +133,20 @@ pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let entries = litter::entries(&path).with_context(|| format!("cannot read {shown}"))?;
     // Ignore half-written files, since the first start may have been killed while it wrote `cluster.toml`.
     let is_empty = entries.iter().all(|entry| entry.file_name().to_string_lossy().ends_with(BEING_WRITTEN));
-    if !is_empty && !std::fs::read_to_string(&marker).is_ok_and(|text| text.starts_with(MADE_BY)) {
+    if !is_empty && !is_marker(&marker).with_context(|| format!("cannot read {}", marker.display()))? {
         return Err(fail::usage(format!(
             "{shown} was not made by kassa (it has no {MARKER} of kassa's) and is left as it is\nchoose an empty or new directory with --data"
         ))
         .into());
     }
     Ok((path, lock))
+}
+
+fn is_marker(file: &Path) -> io::Result<bool> {
+    match std::fs::read(file) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory) => Ok(false),
+        bytes => Ok(bytes?.starts_with(MADE_BY.as_bytes())),
+    }
 }
 
 /// Checks that the full path is UTF-8, because it goes into the pods' TOML configuration. The path need not exist yet.
@@ -157,13 +165,17 @@ fn check_is_text(path: &Path) -> anyhow::Result<()> {
 }
 
 /// Writes `cluster.toml`, which marks the directory as kassa's and records the cluster's `size`. [`take`] must have locked
-/// the directory. With `fresh`, empties the directory first.
+/// the directory. With `fresh`, empties the directory first. Otherwise deletes only the rest of any pod whose deletion was
+/// interrupted.
 ///
 /// # Errors
 /// If emptying would delete a file that is not kassa's, or if the directory cannot be written.
 pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<()> {
     if fresh {
         clear(path)?;
+    }
+    for pod in (0..PODS_MAX).map(|pod| path.join(format!("pod-{pod}"))) {
+        data::finish_removal(&pod).with_context(|| format!("cannot finish deleting {}", pod.display()))?;
     }
     write_whole(&path.join(MARKER), &size.marker()?)
 }
@@ -265,6 +277,22 @@ mod tests {
         let error = open(dir.path(), true, pods(1)).expect_err("a photo");
         assert!(error.to_string().contains("photo.jpg"), "{error}");
         assert!(photo.is_file() && dir.path().join("pod-0").is_dir());
+    }
+
+    #[test]
+    fn a_new_pod_outlives_the_interrupted_deletion_of_an_old_one() {
+        let dir = tempfile::tempdir().expect("a directory");
+        drop(open(dir.path(), false, pods(1)).expect("made"));
+        let pod = dir.path().join("pod-0");
+        std::fs::create_dir_all(pod.join("stock")).expect("made");
+        for name in [data::IDENTITY, data::DELETED] {
+            std::fs::write(pod.join(name), "").expect("written");
+        }
+        drop(open(dir.path(), false, pods(1)).expect("its own"));
+        // Even a later loss of the identity must not look like a deletion.
+        std::fs::remove_file(pod.join(data::IDENTITY)).expect("still there");
+        drop(open(dir.path(), false, pods(1)).expect("its own"));
+        assert!(pod.join("stock").is_dir());
     }
 
     #[test]

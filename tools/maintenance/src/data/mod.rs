@@ -35,11 +35,14 @@ pub const RESTORED: &str = "restored.toml";
 pub const IDENTITY: &str = "identity";
 /// The file in a converted pod's directory that names the disks from which the pod was converted.
 pub const CONVERTED: &str = "converted";
+/// The name that a pod's identity has while the pod's files are deleted.
+const DELETED: &str = "identity.deleted";
 /// A restore or a recovery writes its records to disk once they take about this much memory.
 pub(crate) const MEMORY_BYTES: usize = 16 << 20;
 /// The files in a pod's directory, besides its stores.
-const FILES: [&str; 11] = [
+const FILES: [&str; 12] = [
     IDENTITY,
+    DELETED,
     "identity.new",
     "refused",
     probation::FILE,
@@ -105,7 +108,8 @@ pub fn next_step(dir: &Path) -> String {
 }
 
 pub fn is_pod(dir: &Path) -> bool {
-    dir.join(IDENTITY).exists() || NAMES.iter().any(|name| dir.join(name).exists())
+    let has_store = || NAMES.iter().any(|name| dir.join(name).exists());
+    dir.join(IDENTITY).exists() || (has_store() && !dir.join(DELETED).exists())
 }
 
 /// Whether `kassa up` was interrupted while it exchanged the old pods in `dir` for converted ones.
@@ -137,12 +141,23 @@ pub fn is_used(dir: &Path) -> bool {
 
 /// Deletes a pod's files durably. The directory goes too, unless it holds the files of others or is a mount point.
 ///
+/// The identity is renamed first and deleted last, so that `kassa up` recognizes an interrupted deletion. Unlike a new
+/// file, a rename needs no room on a full disk.
+///
 /// # Errors
 /// If a file cannot be deleted.
 pub fn remove_pod(dir: &Path) -> io::Result<()> {
-    for entry in litter::entries(dir)?.iter().filter(|entry| is_own(&entry.file_name())) {
-        remove(&entry.path())?;
+    let deleted = dir.join(DELETED);
+    if dir.join(IDENTITY).is_file() {
+        durable::rename(&dir.join(IDENTITY), &deleted)?;
     }
+    for entry in litter::entries(dir)? {
+        if is_own(&entry.file_name()) && entry.file_name() != DELETED {
+            remove(&entry.path())?;
+        }
+    }
+    durable::sync_directory(dir)?;
+    remove(&deleted)?;
     match std::fs::remove_dir(dir) {
         Err(error)
             if matches!(error.kind(), io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::ResourceBusy) =>
@@ -151,6 +166,19 @@ pub fn remove_pod(dir: &Path) -> io::Result<()> {
         }
         Err(error) if error.kind() == io::ErrorKind::NotADirectory => durable::remove_file(dir),
         removed => removed.and_then(|()| durable::sync_parent(dir)),
+    }
+}
+
+/// Finishes an interrupted [`remove_pod`]. Changes no other directory.
+fn finish_removal(dir: &Path) -> io::Result<()> {
+    let deleted = dir.join(DELETED);
+    if !deleted.exists() {
+        Ok(())
+    } else if dir.join(IDENTITY).try_exists()? {
+        // A new pod has started here since, by hand or under an older release.
+        durable::remove_file(&deleted)
+    } else {
+        remove_pod(dir)
     }
 }
 

@@ -1,9 +1,9 @@
 //! An existing directory, such as a mounted volume, that receives one restored pod.
 //!
 //! A mount point cannot be renamed, so the pod's stores are moved into it one by one. The identity comes last: without one, no pod
-//! starts on these stores, and the next restore deletes them.
+//! starts on these stores, and the next restore deletes them. It knows them by the identity that still waits in the workspace.
 
-use super::workspace::{self, UNFINISHED, Workspace, rename};
+use super::workspace::{self, OUTPUT, UNFINISHED, Workspace, rename};
 use super::{IDENTITY, is_used, remove};
 use anyhow::Context;
 use kassa_contract::fail;
@@ -11,8 +11,9 @@ use kassa_fabric::identity::Identity;
 use kassa_protocols::ids::PodId;
 use kassa_runtime::failpoint;
 use kassa_runtime::stores::NAMES;
-use kassa_storage::durable;
-use std::fs::File;
+use kassa_storage::{durable, litter};
+use std::fs::{DirEntry, File};
+use std::io;
 use std::path::{Path, PathBuf};
 
 pub struct Volume {
@@ -37,17 +38,18 @@ impl Volume {
         })?;
         let formed = Identity::read(dir).ok().flatten().and_then(|identity| identity.formed);
         let is_restored = formed.is_some_and(|formed| formed.cluster.to_string() == cluster);
-        if dir.join(UNFINISHED).exists() && !dir.join(IDENTITY).exists() {
-            NAMES
-                .iter()
-                .try_for_each(|name| remove(&dir.join(name)))
-                .with_context(|| format!("{shown} cannot be emptied"))?;
-        }
+        clear_interrupted(dir).with_context(|| format!("{shown} cannot be emptied"))?;
         if is_used(dir) && !is_restored {
-            return Err(fail::usage(format!(
-                "--into {shown}: it holds a pod already, and is left as it is\nname an empty directory"
-            ))
-            .into());
+            let advice = if dir.join(IDENTITY).exists() {
+                "name an empty directory".to_owned()
+            } else {
+                format!(
+                    "name an empty directory; or, if only a restore that failed has written there, delete {}",
+                    NAMES.join(", ")
+                )
+            };
+            let why = format!("--into {shown}: it holds a pod already, and is left as it is\n{advice}");
+            return Err(fail::usage(why).into());
         }
         Ok(Self { dir: dir.to_owned(), is_restored, _lock: lock })
     }
@@ -67,6 +69,9 @@ impl Volume {
         // presence tells the next restore that these stores are unfinished.
         let _uninterrupted = workspace::in_use();
         let from = workspace.output().join(format!("pod-{}", pod.0));
+        for dir in [workspace.output(), self.dir.join(UNFINISHED)] {
+            durable::sync_directory(&dir).with_context(|| format!("{} cannot be synced", dir.display()))?;
+        }
         for name in NAMES.into_iter().chain([IDENTITY]) {
             let to = self.dir.join(name);
             rename(&from.join(name), &to).with_context(|| format!("{} cannot be made", to.display()))?;
@@ -74,4 +79,26 @@ impl Volume {
         }
         Ok(())
     }
+}
+
+/// Deletes the workspace that an interrupted restore has left in `dir`. If that restore had not finished, first deletes the
+/// stores that it had moved into `dir`.
+fn clear_interrupted(dir: &Path) -> io::Result<()> {
+    let unfinished = dir.join(UNFINISHED);
+    if !unfinished.exists() {
+        return Ok(());
+    }
+    let built = litter::entries(&unfinished.join(OUTPUT)).unwrap_or_default();
+    if let Some(pod) = built.iter().map(DirEntry::path).find(|pod| pod.join(IDENTITY).exists()) {
+        if !dir.join(IDENTITY).try_exists()? {
+            for name in NAMES.iter().filter(|name| !pod.join(name).exists()) {
+                remove(&dir.join(name))?;
+            }
+            durable::sync_directory(dir)?;
+        }
+        // The identity goes first: beside a half-deleted workspace, it would claim stores that were never moved.
+        durable::remove_file(&pod.join(IDENTITY))?;
+    }
+    workspace::clear(&unfinished)?;
+    durable::sync_directory(dir)
 }

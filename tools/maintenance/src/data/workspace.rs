@@ -37,9 +37,7 @@ impl Workspace {
     /// If the workspace is in use or cannot be written, or if a source lies inside it.
     pub fn beside(into: &Path, sources: &[PathBuf]) -> anyhow::Result<Self> {
         let unnamed = || fail::usage(format!("--into {}: name a new directory", into.display()));
-        let mut name = into.file_name().ok_or_else(unnamed)?.to_owned();
-        name.push(UNFINISHED);
-        let dir = into.with_file_name(name);
+        let dir = path_beside(into).ok_or_else(unnamed)?;
         let is_inside = |source: &&PathBuf| {
             dir.canonicalize()
                 .is_ok_and(|dir| source.canonicalize().is_ok_and(|source| source.starts_with(dir)))
@@ -149,6 +147,32 @@ impl Drop for Workspace {
         }
         in_use().remove(&self.dir);
     }
+}
+
+fn path_beside(into: &Path) -> Option<PathBuf> {
+    let mut name = into.file_name()?.to_owned();
+    name.push(UNFINISHED);
+    Some(into.with_file_name(name))
+}
+
+/// Checks that nothing is at `into`, where a command is to put its result.
+///
+/// # Errors
+/// If something is there. The message names the workspace of an interrupted run, which may hold a copy of the shop.
+pub fn require_new(into: &Path) -> Result<(), fail::Failure> {
+    if into.symlink_metadata().is_err() {
+        return Ok(());
+    }
+    let shown = into.display();
+    let advice = match path_beside(into).filter(|dir| dir.exists()) {
+        Some(dir) => format!(
+            "delete {}, which an interrupted run has left. If that run made {shown}, it is complete; for the run's report, \
+             repeat the command with another --into",
+            dir.display()
+        ),
+        None => "name a new directory".to_owned(),
+    };
+    Err(fail::usage(format!("--into {shown}: it is there already\n{advice}")))
 }
 
 /// Locks the list of this process's workspaces. The signal handler waits while the lock is held.

@@ -5,7 +5,9 @@ use ::csv::{ByteRecord, QuoteStyle, Terminator, Writer, WriterBuilder};
 use kassa_client::csv;
 use serde::Serialize;
 use std::fmt::{Display, Write as _};
-use std::io::{self, BufWriter, StdoutLock, Write};
+use std::fs::File;
+use std::io::{self, BufWriter, ErrorKind, StdoutLock, Write};
+use std::os::fd::AsFd;
 
 const BUFFER_BYTES: usize = 256 << 10;
 /// Text with one of these characters is quoted. By default, LibreOffice splits a row at semicolons and tabs as well as at
@@ -71,6 +73,19 @@ impl Output {
             Sink::Csv(csv) => csv.writer.flush(),
             Sink::Lines(writer) => writer.flush(),
         }
+    }
+}
+
+/// Makes the flushed output durable, if standard output is a file.
+pub fn sync() -> io::Result<()> {
+    let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    if !file.metadata()?.is_file() {
+        return Ok(());
+    }
+    match file.sync_all() {
+        // Some file systems cannot sync. The export is whole there too.
+        Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
+        synced => synced,
     }
 }
 

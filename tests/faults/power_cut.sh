@@ -1,0 +1,135 @@
+#!/usr/bin/env bash
+# Three pods lose power at once while customers buy. Each pod has an ext4 image of its own, which is shut down without a flush,
+# so that it loses what was not synced. Afterwards the pods must start by themselves, have every acknowledged order, and pass
+# the audit. The images lie on a disk that stays on, so a disk's own write cache is not tested.
+# Skips without root or loop devices. CUTS=20 cuts more often.
+#
+# usage: tests/faults/power_cut.sh [KASSA [PORT]]
+# shellcheck source=tests/faults/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+PATH=$PATH:/usr/sbin:/sbin
+pods=()
+buyers=()
+operator=(--url "http://127.0.0.1:$((port + 100))")
+
+skip() {
+  echo "SKIPPED: no power is cut, since $*"
+  exit 0
+}
+
+kill_pods() {
+  if [ ${#pods[@]} -gt 0 ]; then { kill -9 "${pods[@]}"; wait "${pods[@]}"; } 2>/dev/null || true; fi
+  pods=()
+}
+
+remove_disks() {
+  kill_pods
+  if [ ${#buyers[@]} -gt 0 ]; then kill "${buyers[@]}" 2>/dev/null || true; fi
+  for disk in "$work"/disk-?; do
+    if mountpoint -q "$disk"; then umount "$disk"; fi
+  done
+  rm -rf "$work"
+}
+trap remove_disks EXIT
+
+mount_disk() { mount -o loop "$work/image-$1" "$work/disk-$1"; }
+
+# Shutting down any other file system would destroy the machine's unsaved work. So the descriptor that gets the request must
+# first prove to be on the loop device of this image.
+shut_down_disk() {
+  python3 - "$work/image-$1" "$work/disk-$1" <<'PYTHON'
+import fcntl, os, pathlib, struct, sys
+
+EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH = 0x8004587D, 2
+image, disk = sys.argv[1:]
+descriptor = os.open(disk, os.O_RDONLY)
+device = os.fstat(descriptor).st_dev
+backing = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/loop/backing_file")
+if not (backing.exists() and os.path.samefile(backing.read_text().rstrip("\n"), image)):
+    sys.exit(f"{disk} is not on {image}, and is left alone")
+fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, struct.pack("I", EXT4_GOING_FLAGS_NOLOGFLUSH))
+PYTHON
+}
+
+is_detached() { [ -z "$(losetup --associated "$work/image-$1")" ]; }
+
+# A killed process leaves its unsynced writes in the page cache, which the shutdown then drops. The control file proves that.
+cut_power() {
+  for pod in 0 1 2; do kill -0 "${pods[pod]}" || fail "pod $pod has ended by itself"; done
+  kill_pods
+  for pod in 0 1 2; do
+    echo 'never synced' >"$work/disk-$pod/control"
+    shut_down_disk "$pod"
+  done
+  for pod in 0 1 2; do
+    umount "$work/disk-$pod"
+    eventually is_detached "$pod"
+    mount_disk "$pod"
+    if grep -qs 'never synced' "$work/disk-$pod/control"; then fail "disk $pod has kept a file that was never synced"; fi
+    rm -f "$work/disk-$pod/control"
+  done
+}
+
+# $1 is the size of the log at which checkpoints begin.
+start_pods() {
+  for pod in 0 1 2; do
+    "$kassa" serve --pod "$pod" --data "$work/disk-$pod/pod" --http "127.0.0.1:$((port + pod))" \
+      --operator "127.0.0.1:$((port + 100 + pod))" --fabric "127.0.0.1:$((port + 200 + pod))" \
+      --peers "0=127.0.0.1:$((port + 200)),1=127.0.0.1:$((port + 201)),2=127.0.0.1:$((port + 202))" \
+      --set cluster.shards=4 --set "limits.log_bytes_max=$1" >>"$data/pod-$pod/log" 2>&1 &
+    pods+=($!)
+  done
+  for pod in 0 1 2; do eventually ready "$pod"; done
+}
+
+put() { curl -s -o /dev/null -X PUT -H 'Content-Type: application/json' -d "$2" "${@:3}" "$1"; }
+
+# Buys through pod $2 until that pod is gone. The answers are noted outside the images.
+buy() {
+  put "http://127.0.0.1:$((port + $2))/v1/customers/c$2/orders/$1-$2-[1-1000000]" \
+    '{"lines": [{"sku": "mug", "quantity": 1}], "payment": "external"}' \
+    --fail-early -w '%{stderr}%{http_code} %{url}\n' 2>"$work/answers-$1-$2" >/dev/null || true
+}
+
+acknowledged() { sed -n 's|^200 .*/||p' "$work"/answers-* | sort; }
+has_sold() { [ "$(acknowledged | wc -l)" -ge "$1" ]; }
+
+[ "$(id -u)" = 0 ] || skip 'only root can mount an image'
+for program in mkfs.ext4 losetup python3; do command -v "$program" >/dev/null || skip "$program is missing"; done
+for pod in 0 1 2; do
+  mkdir -p "$work/disk-$pod" "$data/pod-$pod"
+  truncate -s 1G "$work/image-$pod"
+  mkfs.ext4 -q -J size=16 "$work/image-$pod"
+  mount_disk "$pod" || skip 'no loop device can be mounted here'
+done
+touch "$work/up"
+
+start_pods 65536
+put "$shop/v1/items/mug" '{"price": "1"}' --fail
+put "$shop/v1/items/mug/adjustments/1" '{"count": 1000000000, "reason": ""}' --fail
+sold=0
+cuts=${CUTS:-6}
+for cut in $(seq "$cuts"); do
+  for pod in 0 1 2; do
+    buy "$cut" "$pod" &
+    buyers+=($!)
+  done
+  eventually has_sold $((sold + 100 + RANDOM % 200))
+  cut_power
+  wait "${buyers[@]}"
+  buyers=()
+  # By turns, the newest orders are only in the log, or checkpoints run all the time.
+  start_pods $((cut % 2 ? 8388608 : 65536))
+  "$kassa" export orders --format jsonl "${operator[@]}" >"$work/orders" 2>"$work/said" || fail "$(cat "$work/said")"
+  lost=$(comm -23 <(acknowledged) <(jq -r .id "$work/orders" | sort) | wc -l)
+  sold=$(acknowledged | wc -l)
+  [ "$lost" = 0 ] || fail "cut $cut has lost $lost of $sold acknowledged orders"
+  "$kassa" audit "${operator[@]}" >"$work/said" 2>&1 || fail "$(cat "$work/said")"
+done
+
+"$kassa" export orders --format jsonl "${operator[@]}" >"$work/disk-0/orders" 2>"$work/said" || fail "$(cat "$work/said")"
+exported=$(cksum <"$work/disk-0/orders")
+cut_power
+[ "$(cksum <"$work/disk-0/orders")" = "$exported" ] || fail 'an export that had succeeded is lost'
+echo "power cuts: $cuts cuts of all pods lost none of $sold acknowledged orders, and one more left an export whole"

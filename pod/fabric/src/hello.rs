@@ -91,8 +91,8 @@ pub enum Refusal {
     Replaced { pod: PodId, disk: DiskId },
     #[error(
         "the disk of {pod} is older than what the pod has acknowledged: its data directory is a copy or a snapshot of \
-         an earlier moment. Empty the directory (on Kubernetes delete the volume claim and the pod) and type \
-         `kassa replace --pod {}` to have it refilled from the others; if too few of them have good disks, see \
+         an earlier moment. If the other pods sell, move the directory away (on Kubernetes delete the volume claim and the pod) \
+         and type `kassa replace --pod {}` to have it refilled from the others. Otherwise keep the directory, and see \
          `kassa recover --help`", .pod.0
     )]
     Older { pod: PodId },

@@ -80,7 +80,7 @@ impl Identity {
         let Some(mut identity) = Self::read(directory)? else {
             if let Some(module) = modules.iter().find(|module| holds_data(module)) {
                 return Err(IdentityError::Refused(format!(
-                    "{shown} is missing, but {} holds data: put the file back, or refill the pod in a new directory",
+                    "{shown} is missing, but {} holds data: put the file back, if you have it",
                     module.display()
                 )));
             }
@@ -103,8 +103,7 @@ impl Identity {
             })?;
             if let Some(module) = modules.iter().find(|module| !holds_data(module)) {
                 return Err(IdentityError::Refused(format!(
-                    "{} is empty or missing, but the pod has been part of a cluster: put it back, or refill the pod \
-                     in a new directory",
+                    "{} is empty or missing, but the pod has been part of a cluster: put it back, if you have it",
                     module.display()
                 )));
             }
@@ -189,11 +188,7 @@ impl Identity {
 
     /// Parses the file. An error's text is meant to follow the file's name in a sentence.
     fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let damaged = |why: &str| {
-            format!(
-                "is damaged: {why}; this disk must not vote from a guess: refill the pod in a new directory"
-            )
-        };
+        let damaged = |why: &str| format!("is damaged: {why}; this disk must not vote from a guess");
         let body = checked(bytes).map_err(damaged)?;
         let table: toml::Table = toml::from_str(body).map_err(|error| damaged(error.message()))?;
         // Check the version first, since a later version may have other fields.

@@ -19,7 +19,7 @@ pub enum RecoverError {
     Log(String),
     #[error(
         "the pod's stores are of different moments, as if they had been copied while it ran: put all of them back from \
-         one moment, or refill the pod in a new directory"
+         one moment, if you can"
     )]
     Mixed,
 }

@@ -235,6 +235,8 @@ describe("money that the customer already has", () => {
     }
     assert.match(Object.keys((await stripe.paymentIntents.retrieve(payment)).metadata).join(), /kassa_blocked_/);
     assert.match(await textOf(payment), /as refund "old". If so, void that refund and do not pay it again/);
+    const { next_step } = (await cards.settle(payment)).matters[0]!;
+    assert.match(next_step, /^If re_\w+ at Stripe is this same money, only void the refund, and pay nothing/);
     await voidRefund(order, "old");
     assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["voided", "5"]]);
     await refund(order, "second", RETURN);
@@ -337,6 +339,17 @@ describe("a paid order whose card is not charged", () => {
     await worker.ask("POST", `/payments/${payment}/settle`);
     assert.deepEqual([await listed(), await cardRefunds(payment)], [[], []]);
     await worker.kill();
+  });
+
+  test("lists a later return, since staff may have collected a failed debit in another way", async () => {
+    const { order } = await placeHold({ wallet_amount: "0" });
+    const payment = await authorize(order, DEBIT);
+    await capture(order, payment).then(ship);
+    await endDebit(payment, "failed");
+    assert.deepEqual(await settle(payment), ["card_not_charged 10"]);
+    await refund(order, "return", { lines: [{ line: 0, quantity: 2 }] });
+    assert.deepEqual(await settle(payment), ["card_not_charged 10"]);
+    assert.match(await textOf(payment), /^No card gets refund "return"/);
   });
 });
 

@@ -10,7 +10,7 @@ import { blockOf, lostBlocks } from "./blocks.js";
 import { type Books, sum } from "./books.js";
 import { figuresInBooks } from "./figures.js";
 import { type Finding, type Matter, matterIn, matterOfOrder } from "./matters.js";
-import { mismatchesOf } from "./mismatches.js";
+import { mayHavePaid, mismatchesOf } from "./mismatches.js";
 import { disputesOf, withdrawalsOf } from "./withdrawals.js";
 
 /** A refund that has not reached the card. */
@@ -121,18 +121,21 @@ function disputeCaution(books: Books, failed?: Stripe.Refund): { caution: string
   return { caution, circumstances: disputed };
 }
 
-function unpaid(books: Books, debt: Debt, { id, amount, tax, external_amount, wallet_amount }: Refund): Matter {
+function unpaid(books: Books, debt: Debt, record: Refund): Matter {
+  const { id, amount, tax, external_amount, wallet_amount } = record;
   const { caution, circumstances } = disputeCaution(books, debt.failed);
   const again = `refund ${amount} with a tax of ${tax} again, without lines, ${LESS_REPAID}`;
   const steps =
     wallet_amount === "0"
       ? `Void the refund. Then ${again}.`
       : `Top up the wallet's part of ${wallet_amount}, void the refund, ${again}, and take the top-up back.`;
+  const same = mayHavePaid(books, record).join(" or ");
+  const ifSame = same && `If ${same} at Stripe is this same money, only void the refund, and pay nothing. If not: `;
   return matterIn(books, books.toStripe(external_amount), {
     kind: "refund_unpaid",
     about: id,
     problem: `Refund ${quote(id)} has not reached the card, and will not be sent again. ${debt.cause}`,
-    nextStep: caution + steps,
+    nextStep: caution + ifSame + steps,
     circumstances,
   });
 }

@@ -1,5 +1,6 @@
 // Finds where the order's refunds and Stripe's still differ after all corrections, as after a restore of kassa.
 
+import type { Refund } from "kassa-client/exact";
 import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
@@ -69,6 +70,13 @@ function* unrecordedWithdrawals(books: Books): Generator<Matter> {
       });
     }
   }
+}
+
+/** The unrecorded withdrawals that may have paid this record. */
+export function mayHavePaid(books: Books, record: Refund): string[] {
+  return withdrawalsOf(books)
+    .filter((it) => it.amount > books.settledFor(it.id) && doublesOf(books, it).includes(record))
+    .map(({ id }) => id);
 }
 
 function stepForUnrecorded(books: Books, withdrawal: Withdrawal): string {

@@ -20,7 +20,10 @@ function owedByCard(order: Order): string {
 export function awaitedCharge(order: Order, payment: Stripe.PaymentIntent, error?: string): Matter[] {
   const { id, status } = payment;
   const owed = owedByCard(order);
-  if (owed === "0") return [];
+  // A failed debit is never cancelled, and staff may have collected its amount in another way.
+  const hasFailed = error === undefined && status !== "processing";
+  const unpaid = hasFailed ? [...refundsWithoutCard(order, payment)] : [];
+  if (owed === "0") return unpaid;
   const [state, step] =
     error !== undefined
       ? [
@@ -42,9 +45,11 @@ export function awaitedCharge(order: Order, payment: Stripe.PaymentIntent, error
     nextStep: `Do not ship this order. ${step}`,
     circumstances: status,
   };
-  const atStripe = payment.currency.toUpperCase() === order.currency ? figuresOfPayment(payment) : null;
-  return [matterOfOrder(order, id, owed, finding, atStripe)];
+  return [matterOfOrder(order, id, owed, finding, figuresAtStripe(order, payment)), ...unpaid];
 }
+
+const figuresAtStripe = (order: Order, payment: Stripe.PaymentIntent) =>
+  payment.currency.toUpperCase() === order.currency ? figuresOfPayment(payment) : null;
 
 /** The card can never be captured. Puts the units on sale again, and gives the wallet its part back. */
 export async function undoSale(
@@ -64,26 +69,30 @@ export async function undoSale(
 
 /** Staff may have shipped units or given store credit before the sale was undone, and may refund later. */
 function* unchargedMatters(order: Order, payment: Stripe.PaymentIntent): Generator<Matter> {
-  const matterOf = (amount: string, finding: Finding) =>
-    matterOfOrder(order, payment.id, amount, finding, figuresOfPayment(payment));
   const owed = owedByCard(order);
   if (owed !== "0") {
-    yield matterOf(owed, {
+    const finding: Finding = {
       kind: "card_not_charged",
       problem: "The card could not be charged, and the customer has got goods or store credit from this order.",
       nextStep:
         "Collect the amount, unless that is done, or write it off with a refund to the card, which pays nothing. Then dismiss this matter. " +
         "Whoever voids a shipment of this order later must pay back what was collected for it: no matter will say so.",
-    });
+    };
+    yield matterOfOrder(order, payment.id, owed, finding, figuresAtStripe(order, payment));
   }
+  yield* refundsWithoutCard(order, payment);
+}
+
+function* refundsWithoutCard(order: Order, payment: Stripe.PaymentIntent): Generator<Matter> {
   for (const { id, external_amount, unshipped } of order.refunds) {
     if (unshipped || external_amount === "0") continue;
-    yield matterOf(external_amount, {
+    const finding: Finding = {
       kind: "card_not_charged",
       about: id,
       problem: `No card gets refund ${quote(id)}, because the card was never charged.`,
       nextStep:
         "If the order's amount was collected in another way, repay this refund there, unless that is done or the refund is a write-off. Then dismiss this matter.",
-    });
+    };
+    yield matterOfOrder(order, payment.id, external_amount, finding, figuresAtStripe(order, payment));
   }
 }

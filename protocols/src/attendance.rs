@@ -7,7 +7,6 @@
 //! An old copy of a disk may name voters that have long left. So a running peer must name the voters, or all pods of
 //! the majority must name the same ones.
 
-use crate::breaks;
 use crate::ids::PodId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,9 +52,6 @@ impl Attendance {
         let stays = |pod: &PodId| usize::from(pod.0) < self.stay;
         let has_first_pods =
             self.missing().filter(stays).count() <= self.peers.iter().copied().filter(stays).count() / 2;
-        if breaks::is("start-needs-first-pods") {
-            return has_first_pods;
-        }
         has_first_pods || self.answers.values().any(|it| self.has_voters_of(it))
     }
 

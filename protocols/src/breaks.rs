@@ -1,5 +1,7 @@
 //! Deliberate breaks: named bugs that can be switched on, to prove that the simulator detects them.
 //!
+//! The breaks are in `tests/sim/breaks/replacements.toml`, from where a script puts them into a copy of the tree.
+//!
 //! In a release build every break compiles to `if false`. In other builds, the environment variable `BREAK` names the
 //! one break that is active in this process.
 

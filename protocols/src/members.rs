@@ -19,7 +19,6 @@ mod reconfiguration;
 
 pub use reconfiguration::{Presence, Reconfiguration};
 
-use crate::breaks;
 use crate::ids::{Member, PodId};
 use serde::{Deserialize, Serialize};
 
@@ -181,11 +180,8 @@ impl Members {
 
     fn are_quorum(&self, seats: Seats) -> bool {
         let has_majority = |half: Seats| 2 * (seats & half).count_ones() > half.count_ones();
-        if !self.is_joint() || breaks::is("only-old-members-count") {
+        if !self.is_joint() {
             return has_majority(self.old);
-        }
-        if breaks::is("only-new-members-count") {
-            return has_majority(self.new);
         }
         has_majority(self.old) && has_majority(self.new)
     }

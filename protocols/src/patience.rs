@@ -9,7 +9,6 @@
 //!
 //! A leader whose link goes down is still suspected at once. Safety does not depend on any timeout.
 
-use crate::breaks;
 use crate::time::{Span, Time};
 use std::hash::{Hash, Hasher};
 
@@ -40,9 +39,6 @@ impl Patience {
     /// The current timeout, given the configured `timeout`.
     #[must_use]
     pub fn wait(&self, now: Time, timeout: Span) -> Span {
-        if breaks::is("impatient") {
-            return timeout;
-        }
         Span(timeout.0 << self.remembered(now, timeout).saturating_sub(1)).max(self.wait_min)
     }
 

@@ -4,7 +4,6 @@
 //! position once it is durable. So if a peer remembers a position that the disk lacks, the disk is an old copy. If two
 //! different runs follow the same run, the history has forked: a pod was restarted from a copy.
 
-use crate::breaks;
 use crate::ids::{DiskId, PodId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -141,9 +140,6 @@ impl Timelines {
     /// result.
     #[must_use]
     pub fn conflict(&self, me: Speaker, theirs: &Self, them: Speaker) -> Option<Conflict> {
-        if breaks::is("old-disk-votes") {
-            return None;
-        }
         let relation = |(pod, (disk, ours)): (&PodId, &(DiskId, Timeline))| {
             let (_, theirs) = theirs.0.get(pod).filter(|(theirs, _)| theirs == disk)?;
             let relation = if *pod == them.pod {

@@ -8,6 +8,7 @@ static NAME: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("BREAK").
 static MET: AtomicBool = AtomicBool::new(false);
 
 /// Whether the environment variable `BREAK` activates the break called `name`. Always false in a release build.
+#[allow(dead_code, reason = "only the copy of the tree that has the breaks calls this")]
 pub(crate) fn is(name: &str) -> bool {
     let broken = cfg!(debug_assertions) && NAME.as_deref() == Some(name);
     if broken {

@@ -7,7 +7,6 @@
 
 use super::record::{Key, decode, key_in, save};
 use kassa_contract::request::Answer;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::{ShardTime, Span};
@@ -24,7 +23,7 @@ pub const TABLE: u8 = b'k';
 /// bucket at a time. A lookup searches the current bucket and the previous one.
 #[must_use]
 pub fn bucket(time: ShardTime) -> u64 {
-    time.0 / if breaks::is("key-dropped-early") { 250_000 } else { KEPT.0 }
+    time.0 / KEPT.0
 }
 
 /// The time since which all idempotency keys are still remembered at `time`. The key of an earlier request may be

@@ -390,8 +390,7 @@ impl Stock {
                 Some(Purpose::Cart(cart)) => Change::Sold(Sale { txn, units, cart: Some(cart.clone()) }),
                 None => Change::Sold(Sale { txn, units, cart: None }),
             });
-            let is_same_incarnation =
-                |item: &Item| item.incarnation == incarnation || breaks::is("older-incarnation-counts");
+            let is_same_incarnation = |item: &Item| item.incarnation == incarnation;
             let (item, before) = self.items.read(view, &id.0);
             let Some(mut item) = item.filter(is_same_incarnation) else {
                 if let Some(Change::Sold(sale)) = change {
@@ -417,7 +416,7 @@ impl Stock {
     fn confirm(&mut self, view: &mut State, txns: &[TxnId]) {
         for txn in txns {
             let Some(reservation) = self.open.get_mut(*txn) else { continue };
-            if !reservation.sold || breaks::is("confirmed-twice") {
+            if !reservation.sold {
                 reservation.sold = true;
                 let (lines, purpose) = (reservation.lines.clone(), reservation.purpose.take());
                 self.resolve(view, &lines, Some((*txn, purpose.as_ref())));

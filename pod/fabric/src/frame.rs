@@ -8,7 +8,6 @@
 //! corrupt frame could still decode to valid messages.
 
 use bytes::{Buf, Bytes, BytesMut};
-use kassa_protocols::breaks;
 use kassa_protocols::encoding;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -88,7 +87,7 @@ pub fn split(buffer: &mut BytesMut, max: usize) -> Result<Option<Bytes>, FrameEr
     }
     buffer.advance(HEADER_BYTES);
     let payload = buffer.split_to(bytes).freeze();
-    let is_whole = checksum(length, &payload) == sum || breaks::is("bytes-not-verified");
+    let is_whole = checksum(length, &payload) == sum;
     if is_whole { Ok(Some(payload)) } else { Err(FrameError::Checksum) }
 }
 

@@ -11,7 +11,6 @@
 //! The state is kept in the pod's file `probation`. A restored, recovered or converted directory has no such file.
 
 use kassa_contract::status::Status;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
 use kassa_storage::durable;
 use std::io::{self, ErrorKind};
@@ -77,9 +76,8 @@ impl Probation {
     /// ever had a pod of that number.
     pub(crate) fn is_failed_by(self, is_admitted: bool, now_s: u64) -> bool {
         let Self::Since(formed_s) = self else { return false };
-        let is_new = now_s.abs_diff(formed_s) < LASTS_S || breaks::is("probation-never-ends");
-        let is_outgrown = !is_admitted || breaks::is("older-cluster-stops");
-        is_new && is_outgrown
+        let is_new = now_s.abs_diff(formed_s) < LASTS_S;
+        is_new && !is_admitted
     }
 
     /// The pod of the older cluster, if this cluster has stopped.

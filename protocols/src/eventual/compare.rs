@@ -8,7 +8,6 @@
 
 use super::types::{BUCKETS, Compare, Compared, Event, Message, Record, Sets, bucket_of};
 use super::{Owner, Replica};
-use crate::breaks;
 use crate::collect::CollectTree;
 use crate::ids::{Ballot, Member, PodId};
 use crate::members::Members;
@@ -157,7 +156,7 @@ impl Replica {
                 self.begin(now, pod, Some(ballot));
             }
         }
-        missing.is_empty() || breaks::is("gathered-from-some")
+        missing.is_empty()
     }
 
     /// Handles a peer's announcement that it owns the shard. A restarted replica compares with the owner, to obtain all
@@ -185,7 +184,7 @@ impl Replica {
     /// Without this check, an edit that only p0 and p2 hold can be lost: p3 joins, p2 leaves, p0 fails, and p1 takes
     /// over with p3 as its majority.
     pub fn is_spread(&mut self, now: Time, members: &Members) -> bool {
-        members.is_quorum(|member| self.has_all(now, member)) || breaks::is("members-without-union")
+        members.is_quorum(|member| self.has_all(now, member))
     }
 
     /// Whether `member` holds all the data that this owner had at the last membership change. If not, asks the member
@@ -327,9 +326,6 @@ impl Replica {
         debug_assert!((1..=PROBES).contains(&comparison.probes), "the comparison has a probe left");
         let pause = Span(pause.0 << (PROBES - comparison.probes).min(PAUSE_DOUBLINGS_MAX));
         comparison.probes -= 1;
-        if comparison.probes == 0 && breaks::is("probed-not-listed") {
-            comparison.open.clear();
-        }
         if comparison.ballot.is_some() {
             self.go_on(now, pod);
         } else {
@@ -481,11 +477,7 @@ impl Replica {
         let Owner::Taking(ballot) = self.owner else { return };
         let is_collected =
             |member| member == self.config.me || self.peer(member).is_some_and(|it| it.collected);
-        let enough = self.members.is_quorum(is_collected)
-            || breaks::is("owner-without-union")
-            || breaks::is("owner-counts-heads")
-                && self.members.iter().filter(|&it| is_collected(it)).count() >= 2;
-        if enough && self.promised == ballot {
+        if self.members.is_quorum(is_collected) && self.promised == ballot {
             self.owner = Owner::Owning(ballot);
             (self.caught_up, self.has, self.changed_at) = (true, ballot, self.seq);
             self.out.events.push(Event::Owning { ballot });

@@ -4,7 +4,6 @@
 //! replicas are rarely equal at the same moment, but the slower one goes through the digests of the faster one.
 
 use super::types::{BUCKETS, Merged};
-use crate::breaks;
 use crate::collect::CollectTree;
 use std::collections::{BTreeSet, VecDeque};
 
@@ -39,8 +38,7 @@ impl Digests {
     /// The buckets whose current digest, or a recent one, is among `theirs`.
     pub fn reached(&self, theirs: &BTreeSet<(u8, u64)>) -> BTreeSet<u8> {
         let current = (0..).zip(self.current).filter(|own| theirs.contains(own));
-        let any_counts = breaks::is("any-earlier-digest");
-        let earlier = self.earlier.iter().copied().filter(|own| any_counts || theirs.contains(own));
+        let earlier = self.earlier.iter().copied().filter(|own| theirs.contains(own));
         current.chain(earlier).map(|(bucket, _)| bucket).collect_tree()
     }
 }

@@ -2,7 +2,6 @@
 
 use super::types::{Event, Item, Message, Record, Sets};
 use super::{Owner, Replica, START_SHIFT};
-use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::time::Time;
 use bytes::Bytes;
@@ -158,7 +157,7 @@ impl Replica {
                 self.out.events.push(Event::Fenced { seq: edit.seq });
                 return true;
             }
-            let durable = edit.seq <= held || breaks::is("edit-answered-before-disk");
+            let durable = edit.seq <= held;
             if durable {
                 self.out.events.push(Event::Durable { seq: edit.seq });
             }

@@ -7,7 +7,6 @@
 //! and moves in a cluster whose pods may not know joint memberships.
 
 use super::{MEMBERS_MAX, Members};
-use crate::breaks;
 use crate::ids::Member;
 
 /// A member's replication status, as the leader sees it.
@@ -40,7 +39,7 @@ impl Reconfiguration<'_> {
     pub fn next(&self, members: &Members) -> Option<Members> {
         let next = self.step(members)?;
         // Keep an unwanted member while the wanted ones lack a quorum, as they may after the loss of a zone.
-        (next.is_quorum(|member| self.is_present(member)) || breaks::is("majority-removed")).then_some(next)
+        next.is_quorum(|member| self.is_present(member)).then_some(next)
     }
 
     pub(crate) fn step(&self, members: &Members) -> Option<Members> {
@@ -64,11 +63,6 @@ impl Reconfiguration<'_> {
     }
 
     fn moves_jointly(&self, members: &Members) -> bool {
-        let is_resize = members.len() != self.wanted.len();
-        if is_resize && breaks::is("voters-change-singly") || !is_resize && breaks::is("members-move-singly")
-        {
-            return false;
-        }
         // A quorum of an even number would gain nothing, and one member has no quorum but itself.
         self.may_begin_joint && [members, &self.wanted].iter().all(|it| it.len() >= 3 && it.len() % 2 == 1)
     }
@@ -81,7 +75,7 @@ impl Reconfiguration<'_> {
         let joint = members.joint_with(&self.nearest(members)?);
         let is_present = |member| members.contains(member) && self.is_present(member);
         let is_safe = self.staying(members).all(is_present) || joint.is_quorum(is_present);
-        let may_begin = is_safe || self.is_urgent && !self.any_lags(members) || breaks::is("needed-at-once");
+        let may_begin = is_safe || self.is_urgent && !self.any_lags(members);
         (joint.is_joint() && may_begin).then_some(joint)
     }
 
@@ -107,9 +101,6 @@ impl Reconfiguration<'_> {
     /// Nothing else may follow, not even the removal of a lost disk. Otherwise this could happen: p0, p1 and p2 are
     /// becoming p0, p1 and p3. The plan changes, p2 removes p0 and commits with p3, while p0 and p1 elect a second leader.
     fn end_joint(&self, joint: &Members) -> Option<Members> {
-        if breaks::is("joint-changes-further") {
-            return self.one_nearer(joint);
-        }
         let (old, new) = (joint.old_half(), joint.new_half());
         let joining = || new.iter().filter(|&member| !old.contains(member));
         let is_taken_back = joining().any(|member| !self.wanted.contains(member))
@@ -149,19 +140,13 @@ impl Reconfiguration<'_> {
             return Some(members.without(leaving.min_by_key(|&member| self.is_present(member))?));
         }
         let next = members.with(self.missing(members).find(|&member| (self.has_caught_up)(member))?);
-        if breaks::is("two-at-once") && self.wanted.contains(self.leader) {
-            return Some(self.wanted);
-        }
         let is_present = |member| members.contains(member) && self.is_present(member);
-        if members.iter().all(is_present) || next.is_quorum(is_present) || breaks::is("needed-at-once") {
+        if members.iter().all(is_present) || next.is_quorum(is_present) {
             return Some(next);
         }
         let absent = self.leaving(members).find(|&member| !is_present(member))?;
         if self.any_lags(members) {
-            return breaks::is("laggard-goes-first").then(|| members.without(absent));
-        }
-        if breaks::is("absent-goes-first") {
-            return Some(members.without(absent));
+            return None;
         }
         // With five members, a lost zone takes two at once. They are replaced one after the other.
         let is_only_absentee = members.iter().all(|member| member == absent || is_present(member));

@@ -2,7 +2,6 @@
 
 use super::message::{Entry, Message, Record};
 use super::{MESSAGE_BYTES_MAX, Replica};
-use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::time::Time;
 
@@ -66,8 +65,7 @@ impl Replica {
 
     /// Handles phase 1. Non-members answer too, because the candidate may know a newer membership that includes them.
     pub(super) fn on_prepare(&mut self, now: Time, from: PodId, ballot: Ballot, index: u64) {
-        let is_silent = breaks::is("only-members-promise") && !self.is_member();
-        if from != ballot.pod() || is_silent || !self.heed(from, ballot) {
+        if from != ballot.pod() || !self.heed(from, ballot) {
             return;
         }
         if ballot > self.promised {
@@ -110,8 +108,7 @@ impl Replica {
     /// The last index up to which this log is known to match the log of `ballot`. Chosen entries always match, because
     /// no later ballot can replace them.
     fn accepted_in(&self, ballot: Ballot) -> u64 {
-        let counts = self.accepted == ballot || breaks::is("older-votes-count");
-        if counts { self.log.last() } else { self.log.applied() }
+        if self.accepted == ballot { self.log.last() } else { self.log.applied() }
     }
 
     pub(super) fn on_accept(&mut self, now: Time, from: PodId, ballot: Ballot, proposal: Proposal) {
@@ -184,10 +181,7 @@ impl Replica {
     }
 
     /// Replaces all entries after the chosen prefix with `entries`, accepted in `ballot`.
-    pub(super) fn adopt(&mut self, ballot: Ballot, mut entries: Vec<Entry>) {
-        if breaks::is("old-tail-kept") {
-            entries.extend(self.log.tail().iter().skip(entries.len()).cloned());
-        }
+    pub(super) fn adopt(&mut self, ballot: Ballot, entries: Vec<Entry>) {
         debug_assert_eq!(ballot, self.promised, "a log is adopted only in the promised ballot");
         assert!(ballot > self.accepted, "the accepted ballot never falls");
         self.accepted = ballot;

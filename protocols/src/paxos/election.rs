@@ -8,7 +8,6 @@
 use super::log::last_change;
 use super::message::{Entry, Event, Message, PreVoted};
 use super::{Replica, Role};
-use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::members::Members;
 use crate::time::{Span, Time};
@@ -299,17 +298,13 @@ impl Replica {
             return;
         }
         let own = (self.accepted, self.log.last());
-        let wins = |part: &&Part| {
-            if breaks::is("oldest-log-wins") { part.newest() < own } else { part.newest() > own }
-        };
-        let newest = promised().filter(wins).max_by_key(|part| part.newest());
+        let newest = promised().filter(|part| part.newest() > own).max_by_key(|part| part.newest());
         let members = match newest {
             Some(part) => part.members(applied).unwrap_or(*self.log.settled_members()),
             None => *self.log.members(),
         };
         let has_promised = |member| promised().any(|part| self.member_of(part.voter) == member);
-        let is_elected = members.is_quorum(has_promised) || breaks::is("lead-before-promises");
-        if !is_elected {
+        if !members.is_quorum(has_promised) {
             self.ask_promises_of(now, &members);
         } else if members.contains(self.config.me) {
             let tail = match newest {

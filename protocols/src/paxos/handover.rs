@@ -8,7 +8,6 @@
 
 use super::message::Message;
 use super::{PROPOSALS_IN_FLIGHT_MAX, Peer, Replica, Role};
-use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::members::Presence;
 use crate::time::{Span, Time};
@@ -84,7 +83,7 @@ impl Replica {
         let Role::Leader(leader) = &self.role else { return false };
         let keeps_up = |peer: &Peer| {
             peer.up
-                && (peer.has_said || breaks::is("silent-joins"))
+                && peer.has_said
                 && self.silence(now, peer) < Span(2 * self.config.timing.heartbeat.0)
                 && peer.acked + LAG_MAX >= leader.last
                 && peer.applied + self.config.timing.untold_max + LAG_MAX >= self.committed
@@ -97,7 +96,6 @@ impl Replica {
     pub fn knows_members(&self, pod: PodId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         self.peers.iter().any(|peer| peer.id == pod && peer.acked >= leader.members_at)
-            || breaks::is("silent-joins")
     }
 
     /// Whether `pod` is up to date, lagging or unreachable, as this leader sees it.

@@ -7,7 +7,6 @@ use super::handover::Handover;
 use super::message::{Body, Entry, Event, Message, Record};
 use super::reads::Reads;
 use super::{MESSAGE_BYTES_MAX, PROPOSALS_IN_FLIGHT_MAX, Peer, Replica, Role};
-use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::members::Members;
 use crate::time::{ShardClock, Span, Time};
@@ -91,9 +90,6 @@ impl Replica {
         entries.push(Entry { time: stamp, body: Body::Lead(ballot) });
         self.adopt(ballot, entries);
         self.follow_members(now);
-        if breaks::is("serve-before-lead") {
-            self.serve(now);
-        }
         self.send_proposals(now);
     }
 
@@ -121,11 +117,7 @@ impl Replica {
             return false;
         }
         assert!(members.contains(self.config.me), "a leader does not remove itself");
-        let is_unchecked = breaks::is("two-at-once") || breaks::is("joint-changes-further");
-        assert!(
-            members.quorums_intersect(self.log.members()) || is_unchecked,
-            "quorums before and after intersect"
-        );
+        assert!(members.quorums_intersect(self.log.members()), "quorums before and after intersect");
         self.append_own(now, Body::Members(Box::new(members)));
         true
     }
@@ -155,11 +147,8 @@ impl Replica {
 
     /// Sends new entries to the peers in parallel with the local fsync. The leader's own vote follows that fsync.
     fn send_proposals(&mut self, now: Time) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &self.role else { return };
         let ballot = self.promised;
-        if breaks::is("own-vote-before-fsync") {
-            leader.own = leader.last;
-        }
         let vote = Message::Accepted { ballot, accepted: leader.last, applied: self.log.applied() };
         self.out.send.push((self.config.me.pod, vote));
         for i in 0..self.peers.len() {
@@ -285,9 +274,6 @@ impl Replica {
                 chosen = at;
             }
         }
-        if breaks::is("minority-commits") {
-            chosen = members.iter().map(held).fold(chosen, u64::max);
-        }
         self.committed = chosen;
         while self.log.applied() < self.committed
             && let Some(entry) = self.log.choose_accepted()
@@ -308,13 +294,7 @@ impl Replica {
     fn serve(&mut self, now: Time) {
         let ballot = self.promised;
         let Role::Leader(leader) = &mut self.role else { return };
-        if breaks::is("serve-before-lead") {
-            if leader.serving {
-                return;
-            }
-        } else {
-            assert_eq!(self.lead, ballot, "a leader's own Lead is the highest of the log");
-        }
+        assert_eq!(self.lead, ballot, "a leader's own Lead is the highest of the log");
         leader.serving = true;
         // Send a heartbeat now, so that followers learn the commit index and apply the earlier leaders' entries. In a
         // payment shard, this pod also takes over the carts, and that takeover waits for the followers.

@@ -2,7 +2,6 @@
 
 use super::message::{Body, Durable, Entry, Event, Message, Prefix, Record};
 use super::{Replica, Role};
-use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::time::{Span, Time};
 
@@ -124,7 +123,7 @@ impl Replica {
     /// The local log must be of the same ballot. Otherwise this could happen: p0 alone accepts `a`, the others choose
     /// `b` at that index, and p0 applies `a`.
     pub(super) fn on_compacted(&mut self, now: Time, from: PodId, Prefix { lead, applied }: Prefix) {
-        if self.accepted == lead || breaks::is("compacted-of-any-ballot") {
+        if self.accepted == lead {
             let first = self.log.applied() + 1;
             let entries = (first..=applied).map_while(|index| self.log.get(index)).collect();
             self.on_chosen(now, from, first, entries, applied);

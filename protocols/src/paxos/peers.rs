@@ -1,7 +1,6 @@
 //! A replica's peers: the other members named in its log, and the learners.
 
 use super::Replica;
-use crate::breaks;
 use crate::ids::{Member, PodId};
 use crate::time::Time;
 
@@ -60,11 +59,6 @@ impl Replica {
     /// The member identity of `pod`, with its latest known disk.
     #[must_use]
     pub fn member_of(&self, pod: PodId) -> Member {
-        if breaks::is("any-disk-votes")
-            && let Some(member) = self.log.members().iter().find(|member| member.pod == pod)
-        {
-            return member;
-        }
         Member { pod, disk: self.config.disks.get(&pod).copied().unwrap_or_default() }
     }
 

@@ -6,7 +6,6 @@
 //! an answer is valid if it holds up to the index reported for that newest log. Readers never write.
 
 use super::{Entry, Replica};
-use crate::breaks;
 use crate::ids::{Ballot, Member};
 use crate::members::Members;
 use serde::{Deserialize, Serialize};
@@ -36,9 +35,6 @@ impl ReadState {
     /// entries, so a settled value holds to the end of its own log. A log of an older ballot may end in entries that were
     /// never chosen.
     fn holds_until(&self, newest: &Self) -> u64 {
-        if self.is_settled() && breaks::is("old-tail-vouches") {
-            return self.log.1;
-        }
         if self.is_settled() && self.log.0 == newest.log.0 { self.log.1 } else { self.applied }
     }
 }
@@ -86,17 +82,11 @@ pub fn judge(answers: &[(Member, ReadState)]) -> Verdict {
 /// Like [`judge`], if only some answers have a value, and the others only a position. `has_value` gets an answer's index.
 #[must_use]
 pub fn judge_among(answers: &[(Member, ReadState)], has_value: impl Fn(usize) -> bool) -> Verdict {
-    let mut values =
-        answers.iter().map(|(_, state)| state).enumerate().filter(|(index, _)| has_value(*index));
-    if breaks::is("read-from-one") {
-        return values.next().map_or(Verdict::Wait, |(index, _)| Verdict::Return(index));
-    }
     let Some((_, newest)) = answers.iter().max_by_key(|(_, state)| state.log) else { return Verdict::Wait };
-    let is_same =
-        |one: Member, other: Member| one == other || breaks::is("anybody-answers") && one.pod == other.pod;
-    if !newest.members.is_quorum(|member| answers.iter().any(|(by, _)| is_same(*by, member))) {
+    if !newest.members.is_quorum(|member| answers.iter().any(|(by, _)| *by == member)) {
         return Verdict::Wait;
     }
+    let values = answers.iter().map(|(_, state)| state).enumerate().filter(|(index, _)| has_value(*index));
     let current = values.filter(|(_, state)| state.holds_until(newest) >= newest.needs);
     current.max_by_key(|(_, state)| state.applied).map_or(Verdict::Wait, |(index, _)| Verdict::Return(index))
 }

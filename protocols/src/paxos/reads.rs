@@ -6,7 +6,6 @@
 
 use super::message::{Event, Message};
 use super::{Replica, Role};
-use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::time::Time;
 use std::collections::VecDeque;
@@ -99,11 +98,7 @@ impl Replica {
     /// given out. The leader itself counts, since it would have stepped down after a higher promise.
     fn pass_reads(&mut self) {
         let round_of = |member| self.of_voter(member, u64::MAX, |peer| peer.read);
-        let confirmed = if breaks::is("read-without-round") {
-            u64::MAX
-        } else {
-            self.log.members().reached(0, 0, round_of)
-        };
+        let confirmed = self.log.members().reached(0, 0, round_of);
         let Role::Leader(leader) = &mut self.role else { return };
         while let Some(round) = leader.reads.in_flight.pop_front_if(|round| round.no <= confirmed) {
             self.out.events.extend((round.first..=round.last).map(|ticket| Event::Passed { ticket }));

@@ -19,7 +19,6 @@ mod replaced;
 mod tests;
 
 use crate::background::Background;
-use crate::breaks;
 use crate::error::CommitError;
 use crate::generations::Durable;
 use crate::record::{GENERATIONS_KEY, Prefix};
@@ -195,11 +194,7 @@ impl Compactor {
         let busy = (2..LEVELS).find(|&level| self.is_busy(level)).unwrap_or(LEVELS);
         let wanted = if purges && shape.fits() { LAST } else { shape.destination(LEVELS)? };
         self.hurry_down_to(wanted);
-        if wanted < busy || breaks::is("run-moves-into-merge") {
-            Some(wanted)
-        } else {
-            shape.destination(busy)
-        }
+        if wanted < busy { Some(wanted) } else { shape.destination(busy) }
     }
 
     fn shape(&self, room: u64) -> Shape {

@@ -17,7 +17,7 @@ COPY = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "breaks"
 
 
 def with_breaks(name: str, code: str, replacements: list[dict[str, str]]) -> str:
-    if "breaks::is(" not in code:
+    if "breaks::" not in code and any("breaks::" in replacement["breakable"] for replacement in replacements):
         crate = "crate" if name.startswith(("protocols/", "storage/")) else "kassa_protocols"
         code = code.replace("\nuse ", f"\nuse {crate}::breaks;\nuse ", 1)
     for replacement in replacements:

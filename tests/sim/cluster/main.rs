@@ -7,7 +7,8 @@
 //! and [`kassa_histories`] checks all answers that they got.
 //!
 //! `cargo test --test sim` runs a few seeds. `SEEDS=2000` runs that many, `SEED=n` replays one, and `TALK=1`
-//! prints its events. `BREAK=name` turns on a deliberate bug, and the test passes if some seed finds it.
+//! prints its events. In the copy of the tree that has the breaks, `BREAK=name` turns on a deliberate bug, and the
+//! test passes if some seed finds it.
 //! `README.md` lists these bugs.
 //!
 //! # Layout

@@ -59,7 +59,6 @@ use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::v1::check_id;
-use kassa_protocols::breaks;
 use serde_json::json;
 use source::Source;
 use std::path::PathBuf;
@@ -174,13 +173,8 @@ fn import(
     options: &Options,
     file: &mut Checked<Source>,
 ) -> anyhow::Result<Exit> {
-    let name = if breaks::is("import-id-of-file") {
-        xxhash_rust::xxh3::xxh3_64(&std::fs::read(&args.file)?).to_string()
-    } else {
-        name.to_owned()
-    };
     let targets = place::shop(&args.url, args.data.as_deref())?;
-    let (import, count) = (batch::Import { kind: file.kind(), name }, file.count);
+    let (import, count) = (batch::Import { kind: file.kind(), name: name.to_owned() }, file.count);
     let runtime = kassa_client::runtime()?;
     runtime.block_on(repeat::reach(&targets))?;
     if let Some(rejection) =

@@ -18,7 +18,6 @@ use crate::config::Config;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_contract::request::{NotReplaced, Op};
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId, Replacement, Shard};
 use kassa_protocols::tables::{Disk, State};
@@ -138,7 +137,7 @@ impl DiskRegistry {
     /// disk must not pose as those replicas. So this returns `None` until the replay has added the new disk to `agreed`.
     pub fn own_replica(&self, agreed: &Disks, holding: &Holding) -> Option<u32> {
         let known = agreed.replaced().get(&self.me).map_or(0, |disk| disk.replacement.count);
-        let is_own = known >= self.joined_as.map_or(0, |own| own.count) || breaks::is("lost-replica");
+        let is_own = known >= self.joined_as.map_or(0, |own| own.count);
         holding.held.get(&self.me).copied().filter(|_| is_own)
     }
 

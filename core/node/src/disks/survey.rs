@@ -11,7 +11,6 @@ use crate::io::RoundBuffer;
 use crate::io::message::{CallId, Message, Shown};
 use crate::shards::Shards;
 use kassa_contract::request::{ItemId, NotReplaced, Op, UserId};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Member, Module, PodId, Shard};
 use kassa_protocols::paxos::ReadState;
 use kassa_protocols::placement::shard_of;
@@ -127,9 +126,6 @@ impl Survey {
 
     /// Checks that each shard of `pod` has a quorum without the disk of that pod.
     pub fn judge(&self, pod: PodId, shards: &Shards) -> Result<(), NotReplaced> {
-        if breaks::is("replace-ignores-members") {
-            return Ok(());
-        }
         let is_empty = |other| other == pod || self.empty.contains(&other);
         let of_pod = shards_of(pod, shards.plan()).into_iter().chain([Shard::CLUSTER]);
         let verdicts: Vec<Verdict> = of_pod.map(|shard| self.verdict(shard, shards, &is_empty)).collect();

@@ -9,7 +9,6 @@
 
 use super::{Group, META, Snapshots};
 use bytes::Bytes;
-use kassa_protocols::breaks;
 use kassa_protocols::paxos::Message;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::machine::{Machine, Saved};
@@ -46,11 +45,7 @@ impl<M: Machine, T> Group<M, T> {
             Chunks::Unknown | Chunks::Arriving => Bytes::new(),
             Chunks::Discarding { after } => after.clone(),
         };
-        let (page, after) = if breaks::is("chunks-discarded-at-once") {
-            self.state.page(&[], &after, usize::MAX, usize::MAX)
-        } else {
-            self.state.page(&[], &after, PAGE_RECORDS_MAX, self.discard_bytes_max)
-        };
+        let (page, after) = self.state.page(&[], &after, PAGE_RECORDS_MAX, self.discard_bytes_max);
         for (key, _) in page.records.into_iter().filter(|(key, _)| key != META) {
             self.state.install(key, None);
         }

@@ -23,7 +23,6 @@ use crate::io::message::{Message, Record};
 use crate::io::{Counts, Effects};
 use discard::Chunks;
 use entry::one_entry;
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
 use kassa_protocols::members::Members;
@@ -164,7 +163,7 @@ impl<M: Machine, T> Group<M, T> {
         };
         let state = State::new(shard, M::WATCHED, Arc::clone(tables));
         // A replica that has applied nothing may hold a partial snapshot, which must not be loaded.
-        let is_whole = durable.applied > 0 || breaks::is("half-copy-read");
+        let is_whole = durable.applied > 0;
         // For the cluster group, the caller has already loaded `machine` from the tables, to learn which pods hold the group.
         let must_rebuild = is_whole && shard != Shard::CLUSTER;
         let saved = if must_rebuild { Saved::load(&mut machine, &state) } else { Saved::default() };

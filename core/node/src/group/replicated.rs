@@ -2,7 +2,6 @@
 
 use crate::io::{Counts, Effects};
 use bytes::Bytes;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
 use kassa_protocols::members::{Members, Presence, Reconfiguration};
 use kassa_protocols::paxos::{self, Replica};
@@ -87,8 +86,7 @@ pub trait Replicated: Snapshots {
     ) -> Option<Members> {
         let replica = Some(self.replica()).filter(|replica| replica.is_leading())?;
         let (members, wanted) = (replica.members(), self.holding().members());
-        let has_log =
-            |pod| replica.keeps_up(now, pod) && replica.knows_members(pod) || breaks::is("joins-behind");
+        let has_log = |pod| replica.keeps_up(now, pod) && replica.knows_members(pod);
         // A pod that answers from a new disk does not make its lost disk present.
         let is_lost = |member: Member| member.disk < replica.member_of(member.pod).disk;
         let presence =
@@ -102,9 +100,7 @@ pub trait Replicated: Snapshots {
             wanted,
             leader: replica.member(),
             presence: &presence,
-            has_caught_up: &|member| {
-                has_log(member.pod) && (is_ready(member) || breaks::is("joins-without-orders"))
-            },
+            has_caught_up: &|member| has_log(member.pod) && is_ready(member),
             is_urgent: rules.leaving.iter().any(|&pod| members.has_pod(pod) && !wanted.has_pod(pod)),
             may_begin_joint: rules.knows_joint && (members.len() == wanted.len() || may_resize),
         };

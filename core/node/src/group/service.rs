@@ -14,7 +14,6 @@ use crate::io::queue::pop_or_rewind;
 use crate::io::{DiskRead, Effects};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::request::{Op, Outcome, Request};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, Member, OpId, PodId, Shard};
 use kassa_protocols::paxos::ReadState;
 use kassa_protocols::tables::State;
@@ -299,9 +298,6 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
     /// soon as the cluster level allows one would be wrong: replicas learn the level at different log positions, and would number
     /// their ledger entries differently.
     pub fn flush(&mut self, now: Time, time: LedgerTime) {
-        if breaks::is("ledger-begins-by-level") && !self.machine().ledger().has_begun() {
-            self.group.machine.execute(&M::clock_command(time.min(LedgerTime(1))), &mut self.group.state);
-        }
         if !self.group.queued.is_empty() && time > self.clock_proposed && self.group.replica.may_propose() {
             self.clock_proposed = time;
             self.group.queued.insert(0, (M::clock_command(time), Waiter::Clock));

@@ -7,7 +7,6 @@
 use super::{Chunks, Coverage, Group, META, Meta, Replicated, Snapshots};
 use crate::io::message::Record;
 use bytes::Bytes;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::Shard;
 use kassa_protocols::paxos;
 use kassa_protocols::tables::{Change, Difference, overlay};
@@ -32,8 +31,7 @@ impl<M: Machine, T> Snapshots for Group<M, T> {
         if first && self.discard_chunks() {
             self.chunks = Chunks::Arriving;
         }
-        let is_expected = self.chunks == Chunks::Arriving || !first && breaks::is("chunks-after-discard");
-        if !is_expected {
+        if self.chunks != Chunks::Arriving {
             return false;
         }
         for (key, stored) in records {

@@ -13,7 +13,6 @@ use crate::io::RoundBuffer;
 use crate::io::message::Message;
 use crate::shards::Shards;
 use kassa_contract::level::Level;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::{Span, Time};
 
@@ -125,7 +124,7 @@ impl Rest {
                 out.send_before_sync(peer, Message::Silent(silent));
             }
         }
-        let answers = |&pod: &PodId| out.is_up(pod) && (pace.answers(pod) || breaks::is("silence-ignored"));
+        let answers = |&pod: &PodId| out.is_up(pod) && pace.answers(pod);
         let is_calm = peers.iter().all(answers) && !shards.plan().is_moving(|pod| out.is_up(pod));
         shards.allow_quiet(now, is_calm, out);
         self.asleep_until = None;

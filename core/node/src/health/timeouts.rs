@@ -10,7 +10,6 @@ use super::pace::Pace;
 use crate::config::Timing;
 use crate::shards::Shards;
 use crate::wal::{SyncDelays, timeout_for};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::paxos::Replica;
 use kassa_protocols::time::{Span, Time};
@@ -35,9 +34,6 @@ impl Timeouts {
 
     /// Whether leaders should stay where they are, even if the load is uneven.
     pub fn are_elections_slow(&self) -> bool {
-        if breaks::is("slow-leaders-rebalanced") {
-            return false;
-        }
         self.are_elections_slow
     }
 
@@ -51,7 +47,7 @@ impl Timeouts {
         shards: &mut Shards,
     ) {
         self.adjust_at = now + timing.heartbeat;
-        let own = if breaks::is("own-slow-disk-ignored") { Span(0) } else { syncs.longest(now) };
+        let own = syncs.longest(now);
         let longest = pace.slowest_answers().map(|(_, answer)| answer).fold(own, Span::max);
         let were_stretched =
             std::mem::replace(&mut self.are_stretched, timeout_for(longest) > timing.election);

@@ -9,7 +9,6 @@ use super::queue::pop_or_rewind;
 use super::trace::{Stage, Trace};
 use crate::{ClientId, Reply, Round};
 use kassa_contract::level::Level;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::time::Time;
 use std::collections::{BTreeSet, VecDeque};
@@ -62,7 +61,7 @@ impl RoundBuffer {
     }
     /// Sets the cluster level, which says what messages the peers understand.
     pub fn set_level(&mut self, level: Level) {
-        self.shares_acks = level >= Level::SHARED_ACKS || breaks::is("acks-at-any-level");
+        self.shares_acks = level >= Level::SHARED_ACKS;
     }
     pub fn link(&mut self, peer: PodId, up: bool) {
         if up {
@@ -120,9 +119,6 @@ impl RoundBuffer {
     }
     /// Sends a message once this round is durable. A message to this pod itself arrives in the first round after that.
     pub fn send_after_sync(&mut self, to: PodId, message: Message) {
-        if to != self.me && breaks::is("sent-before-persist") {
-            return self.send_before_sync(to, message);
-        }
         match Ack::of(&message).filter(|_| self.shares_acks) {
             Some(ack) => self.late.push_ack(to, ack),
             None => self.late.to(to).push(message),

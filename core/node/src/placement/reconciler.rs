@@ -16,7 +16,6 @@ use crate::shards::Shards;
 use crate::wal::{Wal, with_carts};
 use kassa_contract::level::Level;
 use kassa_contract::zone::Zone;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::Shard;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::cluster::Command;
@@ -149,8 +148,8 @@ impl Reconciler {
     fn zone_report(&self, pod: &Replicas) -> Option<Command> {
         let (me, cluster) = (pod.routes.me(), pod.shards.cluster());
         let is_due = cluster.plan.needs_report(me, self.zone())
-            && (pod.shards.level() >= Level::ZONES || breaks::is("zone-before-its-level"))
-            && (pod.disks.is_whole(&cluster.disks) || breaks::is("zone-before-refill"));
+            && pod.shards.level() >= Level::ZONES
+            && pod.disks.is_whole(&cluster.disks);
         is_due.then(|| Command::Zone { pod: me, zone: self.zone.clone() })
     }
 }

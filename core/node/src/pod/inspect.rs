@@ -11,7 +11,6 @@ use crate::shards::lookup::{Entity, Located};
 use kassa_contract::level::Level;
 use kassa_contract::request::NotReplaced;
 use kassa_contract::status::{PeerStatus, PlanStatus, Status};
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
@@ -70,7 +69,7 @@ impl Node {
     #[must_use]
     pub fn named_voters(&self) -> Vec<PodId> {
         let is_needed = self.shards.plan().may_outlive_first_pods(self.config.me);
-        if is_needed || breaks::is("voters-always-named") { self.shards.voters() } else { Vec::new() }
+        if is_needed { self.shards.voters() } else { Vec::new() }
     }
 
     #[must_use]

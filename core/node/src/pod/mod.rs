@@ -17,8 +17,8 @@ use crate::{Frames, Input, Round};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard, ShardNo};
+use kassa_protocols::paxos;
 use kassa_protocols::time::Time;
-use kassa_protocols::{breaks, paxos};
 use kassa_shop::cluster::Command;
 use std::collections::BTreeMap;
 
@@ -66,7 +66,6 @@ impl Node {
                 self.shards.handle_clock(now, self.config.me, Some(wall), LedgerTime(0))
             }
             Input::Read { to, response } => self.out.send_or_relay(to, *response),
-            Input::HandOver if breaks::is("stop-keeps-leading") => {}
             Input::HandOver => self.pace.announce(now, Duty::Stopping),
             Input::Drain(true) => self.pace.announce(now, Duty::Drained),
             Input::Drain(false) => self.pace.announce(now, Duty::Full),
@@ -206,7 +205,7 @@ impl Node {
     fn raise_level(&mut self, level: Level, marked: &BTreeMap<PodId, DiskId>) {
         let is_marked = |pod| marked.get(&pod).copied() == self.disks.of(pod);
         let are_all_marked = self.peers().into_iter().chain([self.config.me]).all(is_marked);
-        if level > self.level() && (are_all_marked || breaks::is("level-ignores-newcomers")) {
+        if level > self.level() && are_all_marked {
             self.shards.submit_to_cluster(Command::Level(level));
         }
     }

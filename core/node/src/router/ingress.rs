@@ -13,7 +13,6 @@ use crate::{ClientId, Reply};
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, OrderId, Outcome, Refusal, Request, UserId};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, Member, Module, PodId, Shard};
 use kassa_protocols::paxos::ReadState;
 use kassa_protocols::placement::shard_of;
@@ -330,7 +329,7 @@ impl Ingress {
         let Some(pending) = self.clients.get_mut(&asked.client) else { return false };
         let is_waited_for = now < pending.given_up;
         let anywhere = matches!(pending.typed, Typed::CreateOrder(_) | Typed::Order(_, CartOp::Find))
-            || operation.request.op.is_edit() && (is_waited_for || breaks::is("edited-late"));
+            || operation.request.op.is_edit() && is_waited_for;
         pending.is_relaxed |= anywhere;
         let operation = operation.clone();
         asked.call.kind = if anywhere { CallKind::Anywhere(operation) } else { CallKind::Op(operation) };
@@ -510,7 +509,6 @@ impl Ingress {
 
 fn may_be_stamped(clients: &FxHashMap<ClientId, Box<OpenRequest>>, now: Time, client: ClientId) -> bool {
     clients.get(&client).is_some_and(|pending| pending.request.op.is_read() || now < pending.stamped_until)
-        || breaks::is("stamped-late")
 }
 
 fn first_phase(typed: &Typed, price: Option<Money>) -> Phase {

@@ -7,7 +7,6 @@ use kassa_contract::items::sku_of;
 use kassa_contract::ledger::{Account, AccountId, LedgerAnswer, LedgerOp};
 use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Op};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::placement::shard_of;
 use std::sync::Arc;
@@ -35,7 +34,7 @@ impl Lookup {
         let homes: Vec<Shard> = ids.iter().map(home).collect();
         let mut by_shard: Vec<(Shard, &AccountId)> = homes.iter().copied().zip(ids.iter()).collect();
         by_shard.sort_by_key(|(shard, _)| shard.no);
-        let calls: Vec<_> = if level >= Level::LOOKUPS || breaks::is("lookup-at-any-level") {
+        let calls: Vec<_> = if level >= Level::LOOKUPS {
             let call = |same: &[(Shard, &AccountId)]| {
                 (same[0].0, Op::Lookup(module, same.iter().map(|&(_, id)| id.clone()).collect()))
             };

@@ -3,7 +3,6 @@
 //! A request that the pod reads after a pause may have been sent long before. A proxy may have given this pod up meanwhile, and
 //! asked another one. So such a request counts as older by the length of the pause.
 
-use kassa_protocols::breaks;
 use kassa_protocols::time::{Span, Time};
 use std::collections::VecDeque;
 
@@ -43,7 +42,6 @@ impl Pauses {
         for (_, stop) in &self.stops {
             (longest, second) = (longest.max(stop.0), second.max(stop.0.min(longest)));
         }
-        let still = if breaks::is("standstill-ignored") { 0 } else { longest + second };
-        Time(now.0.saturating_sub(still))
+        Time(now.0.saturating_sub(longest + second))
     }
 }

@@ -16,7 +16,6 @@ use crate::Frames;
 use crate::io::message::Message;
 use cluster::ClusterClock;
 use kassa_contract::ledger::LedgerTime;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::Time;
 use kassa_shop::plan::Plan;
@@ -66,8 +65,7 @@ impl Clock {
 
     /// The timestamp for ledger entries that are proposed now. Zero if this pod knows no time yet.
     pub fn stamp(&self, now: Time) -> LedgerTime {
-        let latest = if breaks::is("cause-stamped-later") { LedgerTime(0) } else { self.latest };
-        self.cluster_time().map(|time| time.earliest(now)).unwrap_or_default().max(latest)
+        self.cluster_time().map(|time| time.earliest(now)).unwrap_or_default().max(self.latest)
     }
 
     /// Puts a `Clock` message at the start of each frame for another pod.

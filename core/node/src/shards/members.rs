@@ -7,7 +7,6 @@ use crate::config::{Config, Protocol, Setup};
 use crate::group::{Group, META, Meta, MoveRules, Replicated, Service};
 use crate::io::{RoundBuffer, Routes};
 use kassa_contract::level::Level;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::members::Members;
 use kassa_protocols::tables::State;
@@ -65,8 +64,7 @@ impl Shards {
     /// Makes this pod's replica of a shard, from its checkpoint if it has one.
     pub fn open(&mut self, now: Time, shard: Shard, holding: Holding) {
         let (config, no) = (&self.config, shard.no);
-        let formed =
-            if breaks::is("log-begins-today") { holding.members() } else { self.plan().formed(shard) };
+        let formed = self.plan().formed(shard);
         let setup = Setup { config, tables: &self.tables, now };
         if shard.module == Module::Stock {
             let group = Group::new(setup, shard, config.stock, holding, formed, Default::default());
@@ -122,7 +120,7 @@ impl Shards {
         let is_refilling = self.cluster().disks.replaced().values().any(|disk| !disk.whole);
         let rules = MoveRules {
             leaving: self.plan().known().filter(|&pod| self.plan().cannot_wait(pod)).collect(),
-            knows_joint: self.level() >= Level::JOINT_MOVES || breaks::is("joint-before-its-level"),
+            knows_joint: self.level() >= Level::JOINT_MOVES,
             next_to_refill: empty.iter().copied().filter(|_| is_refilling).collect(),
         };
         for group in self.groups_mut().filter(|group| group.shard().module != Module::Payment) {

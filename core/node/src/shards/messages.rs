@@ -162,7 +162,7 @@ impl Shards {
             }
             (Some(stock), StockRequest::Resolve { confirm, release, watermark }) => {
                 let confirm = Resolution { from, txns: confirm, watermark };
-                stock.handle_resolve(now, level, confirm, release, out.stock_answers());
+                stock.handle_resolve(now, level, confirm, release);
             }
             (None, StockRequest::Reserve(request)) => redirect(from, no, request.txn.shard, routes, out),
             (None, StockRequest::Resolve { watermark, .. }) => {

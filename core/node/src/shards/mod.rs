@@ -26,7 +26,6 @@ use clock::Clock;
 use cluster::ClusterShard;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::tables::{Disk, State};
 use kassa_protocols::time::Time;
@@ -225,7 +224,7 @@ impl Shards {
     /// otherwise keep calling a dead leader.
     pub fn announce(&self, shard: Shard, peers: &[PodId], out: &mut RoundBuffer) {
         let Some(group) = self.group(shard).filter(|_| shard != Shard::CLUSTER) else { return };
-        if group.replica().leader() != Some(self.config.me) || breaks::is("leader-not-announced") {
+        if group.replica().leader() != Some(self.config.me) {
             return;
         }
         let is_member = |pod| group.replica().members().iter().any(|member| member.pod == pod);
@@ -339,10 +338,7 @@ impl Shards {
             stock.serve_queue();
             stock.serve_counts(now);
             stock.serve_confirmations(now);
-            let machine = stock.service.machine();
-            let is_late =
-                breaks::is("stock-ledger-begins-late") && !machine.ledger().has_begun() && machine.open() > 0;
-            stock.service.flush(now, if is_late { LedgerTime(0) } else { time });
+            stock.service.flush(now, time);
             let group = stock.service.group_mut();
             out.take(group.out());
             self.touched.extend(group.has_output().then(|| group.shard()));

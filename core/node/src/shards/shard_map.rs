@@ -4,7 +4,6 @@
 //! that it has visited, and later rounds skip them. A shard is *active* again once its next timer is due, or once it is borrowed
 //! mutably. Giving a shard work takes such a borrow, so no caller can forget to make the shard active.
 
-use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::time::Time;
 
@@ -33,8 +32,7 @@ impl<T> ShardMap<T> {
         Some(&self.0.get(usize::from(no.0))?.as_ref()?.shard)
     }
     pub fn get_mut(&mut self, no: ShardNo) -> Option<&mut T> {
-        let slot = self.0.get_mut(usize::from(no.0))?.as_mut()?;
-        Some(if breaks::is("shard-stays-parked") { &mut slot.shard } else { slot.activate() })
+        Some(self.0.get_mut(usize::from(no.0))?.as_mut()?.activate())
     }
     /// Like [`Self::get_mut`], but does not make the round visit the shard. So the caller must not give the shard work or set one
     /// of its timers, which would be noticed late.

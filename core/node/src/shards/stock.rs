@@ -15,7 +15,6 @@ use crate::io::Routes;
 use crate::io::exchange::Batches;
 use crate::io::message::{Call, CallKind, Message, Operation, ReserveRequest, StockAnswer};
 use kassa_contract::ledger::LedgerTime;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::batch::BatchRecord;
@@ -179,8 +178,7 @@ impl StockShard {
             return self.redirect(from, payment);
         }
         let mark = self.service.machine().mark(payment);
-        deliveries
-            .retain(|it| it.number > mark || breaks::is("copies-logged") || breaks::is("delivery-repeated"));
+        deliveries.retain(|it| it.number > mark);
         if deliveries.is_empty() {
             self.service.out().send_or_relay(from, Message::Delivered { shard: self.no, payment, mark });
         } else if !self.under_way.has(Work::Deliver(from, payment)) {

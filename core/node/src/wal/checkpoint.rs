@@ -13,7 +13,6 @@ use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use crate::{CLEAR, Commit, Tables};
 use bytes::Bytes;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::Time;
@@ -41,7 +40,7 @@ impl Wal {
         due.extend(shards.due_orders());
         // The round waits for the checkpoints in `due`, since its messages depend on them. For example, the round may acknowledge
         // an installed snapshot, which is not in the log.
-        let in_background = due.is_empty() && !rollback.is_dirty() || breaks::is("copy-in-background");
+        let in_background = due.is_empty() && !rollback.is_dirty();
         due.extend(self.due_for_room(shards));
         let cleared = self.shards_to_clear(&due);
         // A restart marks carts as paid by replaying payment's log records, and a payment checkpoint lets those records be
@@ -51,7 +50,7 @@ impl Wal {
         due.extend(carts);
         due.sort_unstable();
         due.dedup();
-        if !in_background || breaks::is("background-not-logged") {
+        if !in_background {
             due.iter().for_each(|shard| out.forget_logs(*shard));
         }
         let position = self.log.next;
@@ -73,7 +72,7 @@ impl Wal {
         if !tables.is_empty() {
             self.log.tables_written(position - 1);
         }
-        let (mut written, mut cut_below) = (self.log.written, self.log.covered.take());
+        let (mut written, cut_below) = (self.log.written, self.log.covered.take());
         let record = Logged { reached: rollback.reached(), written, records, retained }.pack();
         self.log.keep(position, self.limits.log_bytes_of(&record));
         if !tables.is_empty() {
@@ -86,11 +85,8 @@ impl Wal {
             let needed = shards.coverage().filter_map(|(_, coverage, _)| coverage.oldest_needed);
             let covered = self.log.cut(needed.fold(position, u64::min));
             self.log.writing = Some(Writing { position, written, covered });
-            if !in_background || breaks::is("background-not-awaited") {
+            if !in_background {
                 self.log.tables_written(position);
-            }
-            if breaks::is("cut-before-tables") {
-                cut_below = cut_below.max(covered);
             }
         }
         // Sync the log before any table is written, so that a crash never leaves the tables ahead of the log.

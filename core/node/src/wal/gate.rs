@@ -11,7 +11,7 @@ use crate::shards::Shards;
 use crate::{Commit, Frames};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::time::{Span, Time};
-use kassa_protocols::{breaks, eventual, paxos};
+use kassa_protocols::{eventual, paxos};
 use std::collections::VecDeque;
 
 /// Once a round's messages have waited this long for a sync, the pod runs no more rounds until the sync ends. So a pod whose disk
@@ -59,9 +59,6 @@ impl SyncGate {
         self.needed = commit.map_or(self.needed, |commit| commit.position);
         let record_bytes = commit.map_or(0, |commit| commit.record.len());
         let round = HeldRound { position: self.needed, since: now, record_bytes, frames };
-        if commit.is_none() && breaks::is("idle-round-not-held") {
-            return self.held.push_front(HeldRound { position: self.synced, ..round });
-        }
         self.held_bytes += record_bytes;
         self.held.push_back(round);
     }
@@ -73,7 +70,7 @@ impl SyncGate {
 
     /// Whether all commits must be written before the next round begins.
     pub fn must_wait(&self, now: Time) -> bool {
-        let usual_delay = if breaks::is("slow-disk-blocks") { Span(0) } else { self.delays.longest(now) };
+        let usual_delay = self.delays.longest(now);
         let held_for_max = timeout_for(usual_delay).max(HELD_FOR_MAX);
         let is_far_ahead = self.held.front().is_some_and(|oldest| now.since(oldest.since) >= held_for_max)
             || self.held.len() as u64 >= HELD_ROUNDS_MAX * held_for_max.0 / HELD_FOR_MAX.0
@@ -88,9 +85,8 @@ impl SyncGate {
         if let Some(round) = oldest_unsynced.filter(|round| round.position <= written) {
             self.delays.record(now, round.since);
         }
-        let covers_all = written > self.synced && breaks::is("sync-covers-later-rounds");
         let mut released = Frames::new();
-        while let Some(round) = self.held.pop_front_if(|round| round.position <= written || covers_all) {
+        while let Some(round) = self.held.pop_front_if(|round| round.position <= written) {
             self.synced = round.position;
             self.held_bytes -= round.record_bytes;
             if released.is_empty() {
@@ -118,7 +114,7 @@ impl SyncGate {
 
     /// The log position that the pod may report to its peers as synced. Zero before the first sync of this process.
     pub fn synced(&self) -> u64 {
-        if breaks::is("unsynced-position-told") { self.needed } else { self.synced }
+        self.synced
     }
 }
 
@@ -135,11 +131,9 @@ pub(super) fn may_overlap(shard: Shard, record: &Record, shards: &Shards) -> boo
         Record::Order(eventual::Record::Taken { .. }) => {
             let payment = shards.group(Shard { module: Module::Payment, ..shard });
             // A pod that has just been elected counts as the owner too, since it may begin to serve before the sync ends.
-            let may_own = payment.map(|group| group.replica()).is_some_and(|it| {
-                let is_elected = it.ballot().by == it.member();
-                if breaks::is("elected-owner-overlaps") { is_elected && it.is_leading() } else { is_elected }
-            });
-            !may_own || breaks::is("received-sold-before-disk")
+            let may_own =
+                payment.map(|group| group.replica()).is_some_and(|it| it.ballot().by == it.member());
+            !may_own
         }
         Record::Paxos(_) | Record::Order(_) => false,
     }

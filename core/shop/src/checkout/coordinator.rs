@@ -33,7 +33,6 @@ use kassa_contract::money::Money;
 use kassa_contract::orders::{PurchaseLine, UnitsByAccount};
 use kassa_contract::request::{ItemId, OrderId, Outcome};
 use kassa_contract::v1::Declined;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
@@ -164,9 +163,6 @@ impl<R> Coordinator<R> {
     /// Whether the cart's charge is proposed, and its client has not been answered yet.
     #[must_use]
     pub fn is_charging(&self, order: &OrderId) -> bool {
-        if breaks::is("edit-under-charge") {
-            return false;
-        }
         let txn = self.carts.get(order).and_then(|txn| self.txns.get(txn));
         txn.is_some_and(|txn| matches!(txn.phase, Phase::Charging | Phase::Confirming))
     }
@@ -204,9 +200,6 @@ impl<R> Coordinator<R> {
     /// Allocates the next transaction id.
     pub fn next_txn(&mut self) -> TxnId {
         let txn = self.upcoming();
-        if breaks::is("txn-reused") {
-            return txn;
-        }
         self.next += 1;
         txn
     }
@@ -336,12 +329,6 @@ impl<R> Coordinator<R> {
             Vote::Granted(granted) => (granted, Quotes::new()),
             Vote::Priced(prices) => (Reserved::new(), prices.into_iter().map(Some).collect()),
             Vote::Quoted(quotes) => (Reserved::new(), quotes),
-            Vote::Busy if breaks::is("retry-before-release") => {
-                let checkout = self.take_checkout(id);
-                let mut steps = self.release(now, id, Then::Again);
-                steps.extend(checkout.map(|checkout| Step::Begin { checkout, in_turn: true }));
-                return steps;
-            }
             Vote::Busy => return self.release(now, id, Then::AgainInTurn),
             Vote::Refused(refusal) => return self.release(now, id, Then::Refuse(refusal)),
             // The stock shard has heard from a newer leader. This pod will soon learn of that leader too, and then
@@ -368,7 +355,6 @@ impl<R> Coordinator<R> {
         else {
             return Vec::new();
         };
-        let lines = if breaks::is("not-reread") { Some(before.clone()) } else { lines };
         let Some(lines) = lines.filter(|lines| lines == before) else {
             return self.release(now, id, Then::Again);
         };
@@ -454,13 +440,9 @@ impl<R> Coordinator<R> {
             }
             Phase::Confirming => {
                 txn.legs.at(shard)?.sent.take()?;
-                if breaks::is("watermark-passes-unconfirmed") {
-                    txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
-                } else {
-                    self.open.remove(shard, id);
-                }
+                self.open.remove(shard, id);
                 let all = txn.legs.iter().all(|leg| leg.sent.is_none());
-                (all || breaks::is("finished-early")).then_some(Step::Finished(id))
+                all.then_some(Step::Finished(id))
             }
             Phase::Reserving { .. } | Phase::Charging => None,
         }
@@ -474,9 +456,6 @@ impl<R> Coordinator<R> {
         }
         assert!(matches!(txn.phase, Phase::Charging), "only what was decided is charged");
         txn.phase = Phase::Confirming;
-        if breaks::is("watermark-passes-charged") {
-            txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
-        }
         let confirm = |leg: &mut Leg| {
             (leg.units, leg.granted, leg.prices, leg.sent) = (Units::new(), None, Quotes::new(), Some(now));
             Step::Confirm { shard: leg.shard, txn: id }
@@ -557,13 +536,11 @@ impl<R> Coordinator<R> {
     /// charging transaction is aborted only if `withdraw` can take the charge back. A release that is still
     /// unacknowledged at the next call is abandoned.
     pub fn expire(&mut self, now: Time, mut withdraw: impl FnMut(TxnId) -> bool) -> Vec<Step<R>> {
-        let early = breaks::is("release-under-charge");
-        let late = |txn: &Txn<R>| txn.is_overdue(now) || early && matches!(txn.phase, Phase::Charging);
         let (mut expired, mut abandoned) = (Vec::new(), Vec::new());
-        for (id, txn) in self.txns.iter_mut().filter(|(_, txn)| late(txn)) {
+        for (id, txn) in self.txns.iter_mut().filter(|(_, txn)| txn.is_overdue(now)) {
             match txn.phase {
                 Phase::Reserving { .. } => expired.push(id),
-                Phase::Charging if withdraw(id) || early => expired.push(id),
+                Phase::Charging if withdraw(id) => expired.push(id),
                 Phase::Releasing(_) => abandoned.push(id),
                 Phase::Charging | Phase::Confirming => {}
             }

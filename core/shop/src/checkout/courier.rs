@@ -11,7 +11,6 @@ use super::outgoing::SERVES_WITHIN;
 use crate::delivery::{Delivery, Queues};
 use kassa_contract::ledger::DeliveryNo;
 use kassa_contract::orders::OrderName;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
@@ -49,7 +48,7 @@ struct Waiting<A> {
 
 /// The wait that begins at `first`, and doubles with each repeat up to `most`.
 fn back_off(first: Span, most: Span, repeats: u32) -> Span {
-    let times = if breaks::is("no-back-off") { 1 } else { 2_u64.saturating_pow(repeats) };
+    let times = 2_u64.saturating_pow(repeats);
     Span(first.0.saturating_mul(times)).min(most)
 }
 
@@ -76,16 +75,13 @@ impl<A> Courier<A> {
                 Some(sent) => sent.repeats.saturating_add(1),
                 None => 0,
             };
-            let is_skipped = |it: &&Delivery| {
-                Some(&it.number) <= self.marks.get(&shard)
-                    || breaks::is("oldest-delivery-skipped") && Some(*it) != queue.back()
-            };
+            let is_acknowledged = |it: &&Delivery| Some(&it.number) <= self.marks.get(&shard);
             let (mut deliveries, mut bytes) = (Vec::<Delivery>::new(), 0);
-            for delivery in queue.iter().skip_while(is_skipped) {
+            for delivery in queue.iter().skip_while(is_acknowledged) {
                 // Deliveries that come from one decision share a number, and must go in one message. Stock skips
                 // numbers that it has applied, so it would drop the rest of them if they came in a later message.
                 let continues = deliveries.last().is_some_and(|last| last.number == delivery.number);
-                if bytes >= self.message_bytes && (!continues || breaks::is("decision-split")) {
+                if bytes >= self.message_bytes && !continues {
                     break;
                 }
                 bytes += delivery.bytes();
@@ -129,7 +125,7 @@ impl<A> Courier<A> {
     pub fn hold(&mut self, queues: &Queues, order: &OrderName, answer: A, deadline: Time) -> Option<A> {
         let mut deliveries = queues.of_order(order);
         deliveries.retain(|(shard, number)| self.marks.get(shard) < Some(number));
-        if deliveries.is_empty() || breaks::is("answered-before-delivery") {
+        if deliveries.is_empty() {
             return Some(answer);
         }
         self.waiting.push(Waiting { answer, deliveries, deadline });

@@ -3,7 +3,6 @@
 mod loads;
 
 use super::{Holding, Plan};
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use loads::{Loads, swap};
@@ -53,9 +52,6 @@ impl Plan {
 
     /// Whether the plan works around pods that are down. It does with zones, where many pods may be gone at once.
     fn avoids_waiting(&self) -> bool {
-        if breaks::is("moves-wait-for-zone") {
-            return false;
-        }
         self.has_zones()
     }
 
@@ -91,8 +87,7 @@ impl Plan {
         let none = BTreeMap::new();
         let surplus = |(module, pods): (Module, Vec<PodId>)| {
             let loads = Loads::new(self, &none, module, &pods);
-            let can_be_even = !self.has_zones() || breaks::is("impossible-moves-paced");
-            (module, if can_be_even { loads.above_even_share() } else { loads.possible_moves() })
+            (module, if self.has_zones() { loads.possible_moves() } else { loads.above_even_share() })
         };
         self.pods_by_module().into_iter().map(surplus).filter(|(_, surplus)| *surplus > 0).collect_tree()
     }

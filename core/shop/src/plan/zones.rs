@@ -7,7 +7,6 @@ use super::{CLUSTER_VOTERS_MAX, Holding, Plan};
 use crate::machine::{decode, encode};
 use bytes::Bytes;
 use kassa_contract::zone::{Zone, ZoneStatus};
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::tables::State;
@@ -72,9 +71,6 @@ impl Plan {
     /// Whether `pod` leaves a cluster with zones. A zone may be down for longer than such a pod is allowed to run.
     #[must_use]
     pub fn cannot_wait(&self, pod: PodId) -> bool {
-        if breaks::is("leaver-waits-for-zone") {
-            return false;
-        }
         !self.is_wanted(pod) && self.has_zones()
     }
 
@@ -96,9 +92,6 @@ impl Plan {
 
     /// Whether the cluster has zones, and `pod` has yet to say whether it has one. Such a pod is given no shard.
     pub(super) fn awaits_zone(&self, pod: PodId) -> bool {
-        if breaks::is("zone-not-awaited") {
-            return false;
-        }
         !self.zones.reported.contains_key(&pod) && self.has_zones()
     }
 

@@ -4,7 +4,6 @@ use crate::io::RoundBuffer;
 use crate::io::message::{Message, Part};
 use crate::shards::Shards;
 use crate::wal::Wal;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::tables::Difference;
 use kassa_protocols::time::Time;
@@ -95,7 +94,7 @@ impl Receiving {
             return Taken::Unexpected;
         }
         // The snapshot is taken out of `arriving` here, so a return that does not put it back abandons the transfer.
-        let is_current = |it: &Arriving| it.applied == applied || breaks::is("difference-outdated");
+        let is_current = |it: &Arriving| it.applied == applied;
         let Some(mut arriving) = self.arriving.remove(&shard).filter(is_current) else {
             return Taken::Unexpected;
         };

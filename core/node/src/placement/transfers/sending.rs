@@ -6,12 +6,10 @@ use crate::io::RoundBuffer;
 use crate::io::message::{Message, Part};
 use crate::shards::Shards;
 use bytes::Bytes;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::paxos::Durable;
 use kassa_protocols::tables::Change;
 use kassa_protocols::time::{Span, Time};
-use kassa_shop::payment::UNFINISHED;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A snapshot is abandoned if the receiver acknowledges nothing for this long. Acknowledgements travel on a separate connection,
@@ -174,8 +172,5 @@ impl Snapshot {
 
 /// Whether a record belongs in a snapshot.
 fn is_copied((key, _): &Change) -> bool {
-    if key.first() == Some(&UNFINISHED) && breaks::is("copy-without-unfinished") {
-        return false;
-    }
     key != META
 }

@@ -8,7 +8,6 @@
 //! docs/internals/ledger.md shows what would go wrong without each rule.
 
 use kassa_contract::ledger::LedgerTime;
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::{Span, Time};
@@ -116,9 +115,7 @@ impl ClusterClock {
     /// Computes the cluster time from the readings. `ledger` is the latest ledger time. `commits_alone` says whether this pod is
     /// the only member of some shard. Such a pod can work without peers, and so waits only briefly for their clocks.
     pub fn tick(&mut self, now: Time, ledger: Option<LedgerTime>, commits_alone: bool) {
-        let Some(own) = self.own_wall(now) else { return };
-        if breaks::is("own-clock-trusted") {
-            self.time = Some(ClusterTime::between(now, own, own, true));
+        if self.own_wall(now).is_none() {
             return;
         }
         if let Some(shown) = ledger.filter(|time| self.ledger.is_none_or(|known| known.aged(now) < *time)) {
@@ -130,7 +127,7 @@ impl ClusterClock {
         // To size the majority, count every pod that has sent its clock, and every known pod that has not. `self.pods` alone may
         // lack pods that have just joined.
         let unheard = self.pods.iter().filter(|(pod, _)| !self.readings.contains_key(pod)).count();
-        let half = if breaks::is("silent-clocks-ignored") { heard.len() } else { heard.len() + unheard } / 2;
+        let half = (heard.len() + unheard) / 2;
         // A lost zone may have had half of the pods or more. All remaining clocks together then count as a majority.
         let half = if heard.len() <= half && self.lacks_one_zone() { heard.len() - 1 } else { half };
         let has_waited = now.since(*self.first_tick_at.get_or_insert(now)) >= PEERS_AWAITED;
@@ -148,9 +145,6 @@ impl ClusterClock {
 
     /// Whether the silent pods all share a zone, and clocks of several zones are heard. One zone may be one machine, with one clock.
     fn lacks_one_zone(&self) -> bool {
-        if breaks::is("clock-needs-lost-zone") {
-            return false;
-        }
         let span_zones = |are_heard: bool| {
             let mut pods = self.pods.iter().filter(|(pod, _)| self.readings.contains_key(pod) == are_heard);
             pods.next().is_some_and(|(_, first)| pods.any(|(_, zone)| zone != first))
@@ -181,10 +175,6 @@ impl ClusterClock {
         times.sort_unstable();
         let earliest = times[0].max(reached_by_majority.unwrap_or_default());
         let latest = times[times.len() - 1].max(earliest);
-        if breaks::is("hold-counts-from-earliest") {
-            return ClusterTime::between(now, earliest, earliest, false);
-        }
-        let earliest = if breaks::is("fast-clock-followed") { latest } else { earliest };
         ClusterTime::between(now, earliest, latest, false)
     }
 }

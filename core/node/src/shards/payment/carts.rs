@@ -5,7 +5,6 @@ use crate::group::{Replicated, Requester, Waiter};
 use crate::io::message::{Operation, Response};
 use crate::shards::carts::{HeldReply, NotTaken};
 use kassa_contract::request::{Answer, OrderId, Outcome, Refusal, UserId};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::time::{ShardTime, Time};
 use kassa_shop::operations::{CartOp, Edit, PayerOp, Typed};
@@ -190,9 +189,7 @@ impl PaymentShard {
         };
         let order =
             (self.incarnation_of(&id) == operation.incarnation).then(|| self.local_cart(&id)).flatten();
-        let Some(order) =
-            order.filter(|_| !self.has_accepted_charge(&id) || breaks::is("accepted-charge-ignored"))
-        else {
+        let Some(order) = order.filter(|_| !self.has_accepted_charge(&id)) else {
             return self.service.ask_again(requester);
         };
         let Some(edit) = edit else { return self.hold_view(requester, &id) };

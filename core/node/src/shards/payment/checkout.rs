@@ -12,7 +12,6 @@ use crate::io::{Attempt, Routes, Stage};
 use crate::shards::carts::HeldReply;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Outcome, Refusal};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::time::Time;
 use kassa_shop::checkout::Vote;
@@ -330,13 +329,6 @@ impl PaymentShard {
 
     /// Sends the collected messages of checkouts to the stock shards, and logs which charges are fully confirmed.
     pub(super) fn send_to_stock(&mut self, now: Time, routes: &Routes, requests: &mut Batches<StockRequest>) {
-        if breaks::is("watermark-before-lead")
-            && self.coordinator.is_none()
-            && !self.service.is_leading()
-            && self.service.leader() == Some(routes.me())
-        {
-            self.lead_checkouts(now, self.ballot());
-        }
         let Some(coordinator) = self.coordinator.as_ref().filter(|_| self.outgoing.is_due(now)) else {
             return;
         };

@@ -7,7 +7,6 @@
 use super::PaymentShard;
 use crate::shards::shard_map::ShardMap;
 use kassa_contract::ledger::LedgerTime;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::time::{Span, Time};
 
@@ -46,7 +45,7 @@ impl ExpiryPacer {
         if let Some(shard) = next.and_then(|no| shards.get_mut(no)) {
             shard.service.tick(now, time, true);
         }
-        shards.active(now).for_each(|shard| shard.service.tick(now, time, breaks::is("expiry-unpaced")));
+        shards.active(now).for_each(|shard| shard.service.tick(now, time, false));
     }
 }
 

@@ -3,7 +3,6 @@
 use super::PaymentShard;
 use crate::group::{Lag, MoveRules, Replicated, Snapshots};
 use crate::io::RoundBuffer;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::Member;
 use kassa_protocols::time::{Span, Time};
 
@@ -38,7 +37,7 @@ impl PaymentShard {
             self.carts_awaited_since = None;
         }
         let since = *self.carts_awaited_since.get_or_insert(now);
-        if now.since(since) < CARTS_PATIENCE || breaks::is("orders-awaited-for-ever") {
+        if now.since(since) < CARTS_PATIENCE {
             group.replica_mut().ask_after(now + ASK_AFTER);
         }
     }
@@ -69,9 +68,6 @@ impl PaymentShard {
     /// Whether this pod may delete its replica. The pod must no longer be a member, a majority must have its cart edits, and no
     /// leader may still need its decisions of the blocking commit.
     pub fn has_left(&self) -> bool {
-        let is_told = self.carts.replica.is_told() || breaks::is("leaves-with-edits");
-        self.service.group().has_left()
-            && is_told
-            && (!self.may_be_inquired() || breaks::is("leaves-with-decisions"))
+        self.service.group().has_left() && self.carts.replica.is_told() && !self.may_be_inquired()
     }
 }

@@ -29,7 +29,6 @@ use bytes::Bytes;
 use kassa_contract::ledger::LedgerOp;
 use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, OrderId, Outcome, Refusal};
-use kassa_protocols::breaks;
 use kassa_protocols::eventual;
 use kassa_protocols::ids::{Ballot, PodId, ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
@@ -153,9 +152,6 @@ impl PaymentShard {
     /// Whether this pod acts as the carts' owner but cannot reach a majority. The other replicas may have a new owner, so this
     /// pod shows no cart until it has stepped down. After that it answers like any other replica, with answers marked as stale.
     fn is_cut_off_owner(&self) -> bool {
-        if breaks::is("cut-off-owner-answers") {
-            return false;
-        }
         self.is_serving() && !self.carts.replica.reaches_majority()
     }
 
@@ -362,18 +358,6 @@ impl PaymentShard {
         for key in group.state_mut().take_changed() {
             let Some(payments) = group.state_mut().read(&key, payment::cart_payments) else { continue };
             let Some((_, order)) = payment::cart_of_key(&key) else { continue };
-            if breaks::is("receipt-on-leader-only") && !group.is_leading() {
-                continue;
-            }
-            if breaks::is("cancel-gives-back") && self.coordinator.is_some() {
-                let refunded = payments.payments.iter().filter(|payment| payment.refunded);
-                for receipt in refunded.filter_map(|payment| payment.receipt.as_ref()) {
-                    receipt
-                        .lines
-                        .iter()
-                        .for_each(|line| self.outgoing.release(line.stock_shard, receipt.txn));
-                }
-            }
             self.carts.receipts(&order, &payments);
         }
         if group.replica().applied() > 0 {

@@ -8,7 +8,6 @@ use super::{Answers, StockShard, StockWait, no_watermark};
 use crate::group::Waiter;
 use crate::io::message::{ReserveRequest, StockAnswer};
 use kassa_contract::request::{ItemId, Refusal};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, TxnId};
 use kassa_protocols::tables::State;
 use kassa_shop::checkout::Vote;
@@ -37,9 +36,6 @@ impl StockShard {
             return;
         }
         if self.refusal(&request).is_some() {
-            if breaks::is("refusal-without-read-index") {
-                return self.refuse(from, &request, answers);
-            }
             return self.refuse_after_read_index(from, request);
         }
         // Do not overtake checkouts that already wait for one of these items.
@@ -80,8 +76,7 @@ impl StockShard {
     }
 
     fn reserve(&mut self, from: PodId, request: ReserveRequest) {
-        let to_queue =
-            (request.wait || breaks::is("busy-is-out-of-stock")).then(|| Box::new(request.clone()));
+        let to_queue = request.wait.then(|| Box::new(request.clone()));
         let ReserveRequest { txn, lines, watermark, purpose, .. } = request;
         let command = match purpose {
             _ if self.exclusive => Command::Lock { txn, lines, watermark },
@@ -99,9 +94,6 @@ impl StockShard {
             Outcome::Quoted(quotes) => Vote::Quoted(quotes),
             Outcome::Refused(refusal) => Vote::Refused(refusal),
             Outcome::Fenced => Vote::Fenced,
-            Outcome::Busy if breaks::is("busy-is-out-of-stock") => {
-                to_queue.map_or(Vote::Busy, |it| Vote::Refused(Refusal::OutOfStock(it.lines[0].0.clone())))
-            }
             Outcome::Busy => {
                 self.participant.still_busy(txn);
                 let is_released = self.under_way.has(Work::Resolve(from, txn));

@@ -12,7 +12,6 @@ use super::{Answers, StockShard, StockWait, no_watermark};
 use crate::group::Waiter;
 use crate::io::message::{Fate, StockAnswer};
 use kassa_contract::level::Level;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::TxnId;
 use kassa_protocols::time::Time;
 use kassa_shop::stock::{Command, Txns};
@@ -33,18 +32,8 @@ impl StockShard {
     ///
     /// The message also has a watermark, the id below which all transactions are over. If both lists are empty, only that is
     /// logged.
-    pub fn handle_resolve(
-        &mut self,
-        now: Time,
-        level: Level,
-        mut confirm: Resolution,
-        mut release: Txns,
-        answers: &mut Answers,
-    ) {
+    pub fn handle_resolve(&mut self, now: Time, level: Level, mut confirm: Resolution, mut release: Txns) {
         let Resolution { from, watermark, .. } = confirm;
-        if !self.service.is_leading() && breaks::is("confirm-by-anyone") {
-            return self.acknowledge(confirm, answers);
-        }
         if !self.service.is_leading() {
             return self.redirect(from, watermark.shard);
         }

@@ -4,7 +4,6 @@
 //! both. Otherwise a slow stock shard would log every repeat, become slower still, and get even more repeats.
 
 use super::StockWait;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, ShardNo, TxnId};
 use kassa_shop::stock::Txns;
 use rustc_hash::FxHashSet;
@@ -37,9 +36,6 @@ pub struct UnderWay(FxHashSet<Work>);
 
 impl UnderWay {
     pub fn has(&self, work: Work) -> bool {
-        if breaks::is("copies-logged") {
-            return false;
-        }
         self.0.contains(&work)
     }
 

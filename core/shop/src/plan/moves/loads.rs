@@ -4,7 +4,6 @@
 //! either leaves a replica with fewer neighbours, or with as many on an emptier pod. So the moves come to an end.
 
 use super::{Holding, Plan};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -201,7 +200,7 @@ impl<'a> Loads<'a> {
             return Some(Reason::Spreads { neighbours: Reverse(before), load: Reverse(self.held(from)) });
         }
         let difference = self.held(from).saturating_sub(self.held(to));
-        let evens = difference >= 2 && (after <= before || breaks::is("load-outweighs-zones"));
+        let evens = difference >= 2 && after <= before;
         evens.then_some(Reason::Evens { difference: Reverse(difference) })
     }
 

@@ -5,7 +5,6 @@
 //! without such a record as aborted. No other pod may do that. While the coordinator is down, its participants stay in doubt and
 //! keep their locks.
 
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{PodId, TxnId};
 use kassa_protocols::time::{Span, Time};
@@ -50,7 +49,6 @@ impl Decisions {
     pub fn answer(&self, txn: TxnId) -> Option<Decision> {
         match self.made.get(&txn) {
             Some(true) => Some(Decision::Commit),
-            Some(false) if breaks::is("commit-before-decision") => Some(Decision::Commit),
             Some(false) => None,
             None => Some(Decision::Abort),
         }
@@ -106,8 +104,7 @@ impl Doubts {
 
     /// Ends the doubt about `txn`, if `from` is its coordinator. Returns whether a doubt has ended.
     pub fn told(&mut self, from: PodId, txn: TxnId) -> bool {
-        let may = txn.ballot.pod() == from || breaks::is("abort-presumed-by-anyone");
-        may && self.open.remove(&txn).is_some()
+        txn.ballot.pod() == from && self.open.remove(&txn).is_some()
     }
 
     /// The coordinators that are waited for.

@@ -22,7 +22,6 @@ use crate::io::message::{Message, Record};
 use decisions::{Decisions, Doubts};
 use kassa_contract::request::OrderId;
 use kassa_contract::status;
-use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Member, PodId, TxnId};
 use kassa_protocols::time::Time;
@@ -163,7 +162,7 @@ impl PaymentShard {
         let Some(blocking) = &self.blocking else { return };
         let is_deciding =
             |txn: TxnId| self.coordinator().is_some_and(|c| c.ballot() == txn.ballot && c.in_flight(txn));
-        let is_own = |txn: TxnId| txn.ballot.by == blocking.me || breaks::is("abort-presumed-by-anyone");
+        let is_own = |txn: TxnId| txn.ballot.by == blocking.me;
         let known = txns.iter().filter(|txn| !is_deciding(**txn) && is_own(**txn));
         let told: Vec<_> = known
             .filter_map(|&txn| Some((txn, blocking.decisions.answer(txn)? == Decision::Commit)))
@@ -185,14 +184,8 @@ impl PaymentShard {
     /// Asks earlier leaders for the outcomes of the transactions that they prepared and left open. The pod `back` is asked at
     /// once, since its link has just come up.
     pub fn inquire(&mut self, now: Time, back: Option<PodId>) {
-        if breaks::is("new-leader-aborts") {
-            for txn in self.service.machine().prepared().keys().copied().collect::<Vec<_>>() {
-                self.handle_outcomes(now, txn.ballot.pod(), vec![(txn, false)]);
-            }
-        }
         let Some(blocking) = &mut self.blocking else { return };
         for (pod, txns) in blocking.doubts.ask(now, back) {
-            let pod = if breaks::is("abort-presumed-by-anyone") { blocking.me.pod } else { pod };
             self.service.out().resend(pod, Message::Inquire { payment: self.no, txns });
         }
     }

@@ -51,11 +51,11 @@ pub use group::{META, Meta};
 pub use io::{DiskRead, counts, message, trace};
 pub use message::{CallId, CallKind, Message, Part};
 pub use pod::{Node, inspect::NodeMetrics};
-pub use shards::{carts::Meta as OrdersMeta, export, lookup};
+pub use shards::{carts::Meta as OrdersMeta, export, locate};
 pub use wal::{log, log::store_of, timelines};
 
 #[doc(hidden)]
-pub use NodeMetrics as Figures;
+pub use pod::compat::{Figures, lookup};
 
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;

@@ -36,7 +36,8 @@ pub enum Access<M: Machine> {
     Write(M::Command),
     /// The leader answers, once a majority of the replicas has confirmed that it still leads (a read-index round).
     Query(M::Query),
-    /// A query of single items or users. A quorum of replicas may answer it in place of the leader.
+    /// A query that a quorum of replicas may answer in place of the leader: a lookup of `/v1`, or a read of one item or
+    /// user.
     Lookup(M::Query),
 }
 

@@ -63,7 +63,7 @@ impl ConcurrencyLimit {
 
     /// Returns the number of operations in progress, and how many of them are still queued.
     #[must_use]
-    pub fn crowd(&self) -> (usize, usize) {
+    pub fn occupancy(&self) -> (usize, usize) {
         (self.room_max - self.room.available_permits(), self.waiting.load(Ordering::Relaxed))
     }
 
@@ -153,9 +153,9 @@ mod tests {
         assert!(timeout(Duration::from_millis(1), &mut inside).await.is_err());
         let mut next = pin!(limit.serve_all((0..3).map(ready)));
         assert!(timeout(Duration::from_millis(1), &mut next).await.is_err());
-        assert_eq!(limit.crowd(), (6, 3));
+        assert_eq!(limit.occupancy(), (6, 3));
         assert!(timeout(Duration::from_millis(20), &mut inside).await.is_err());
-        assert_eq!((next.await, limit.crowd()), (Some(vec![0, 1, 2]), (1, 0)));
+        assert_eq!((next.await, limit.occupancy()), (Some(vec![0, 1, 2]), (1, 0)));
     }
 
     #[tokio::test(start_paused = true)]
@@ -164,20 +164,20 @@ mod tests {
         let mut inside = pin!(limit.serve(pending::<()>));
         assert!(timeout(Duration::from_millis(1), &mut inside).await.is_err());
         let mut next = pin!(limit.serve(|| ready(1)));
-        assert_eq!(limit.crowd(), (1, 0));
+        assert_eq!(limit.occupancy(), (1, 0));
         assert!(timeout(Duration::from_millis(100), &mut next).await.is_err());
-        assert_eq!(limit.crowd(), (2, 1));
+        assert_eq!(limit.occupancy(), (2, 1));
         // The first request (`inside`) frees its slot after `SLOT_HELD_MAX`, but only if it is polled. So poll both requests.
         let (_, got) = tokio::join!(timeout(SLOT_HELD_MAX, &mut inside), next);
         assert_eq!(got, Some(1));
-        assert_eq!(limit.crowd(), (1, 0));
+        assert_eq!(limit.occupancy(), (1, 0));
     }
 
     #[tokio::test(start_paused = true)]
     async fn slow_operations_free_their_slots_and_keep_their_room() {
         let limit = ConcurrencyLimit::new(8, 2, PATIENCE);
         let after = |ms| timeout(Duration::from_millis(ms), pending::<()>());
-        let state = || (limit.slots.available_permits(), limit.crowd().0);
+        let state = || (limit.slots.available_permits(), limit.occupancy().0);
         // The third operation has no slot to free.
         let mut inside = pin!(limit.serve_all([10, 5_000, 10].into_iter().map(after)));
         assert!(timeout(Duration::from_millis(20), &mut inside).await.is_err());

@@ -183,7 +183,7 @@ impl Contract {
                                  headers: HeaderMap,
                                  key: Result<Key, Problem>,
                                  taken: lists::Taken| {
-            let timer = shop.tally().begin(path);
+            let timer = shop.request_metrics().begin(path);
             let answer = match shop.gate.check(&headers, Right::View).and(key) {
                 Ok(_) => {
                     shop.read(read.cost(&taken), || read.answer(&shop.handle, taken)).await.into_response()
@@ -205,7 +205,7 @@ impl Contract {
             let (keys, orders) = args
                 .and_then(|Args(OrderIds(orders))| Ok((Key::of_checkouts(&headers, &orders)?, orders)))
                 .inspect_err(|problem| {
-                    shop.tally().begin(request_metrics::CHECKOUT).answered(problem.code.status())
+                    shop.request_metrics().begin(request_metrics::CHECKOUT).answered(problem.code.status())
                 })?;
             shop.check_out(&orders, keys).await.map(Json)
         };
@@ -227,7 +227,7 @@ impl Contract {
                                  key: Result<Key, Problem>,
                                  args: Result<RawPathParams, RawPathParamsRejection>,
                                  request: Request| {
-            let timer = shop.tally().begin(route);
+            let timer = shop.request_metrics().begin(route);
             let caller = shop.gate.identify(request.headers(), right).and_then(|actor| Ok((actor, key?)));
             drop(request);
             let op = args.map_err(Problem::from).and_then(|args| parse(&args));

@@ -113,12 +113,12 @@ impl Front {
             checked = received.map(|received| _ = head.extensions.insert(Arc::new(received)));
         }
         if full && checked.is_ok() && !health::PATHS.contains(&head.uri.path()) {
-            self.shop.tally().rejected(Rejected::Connections);
+            self.shop.request_metrics().rejected(Rejected::Connections);
             checked = Err(outcome::overloaded());
         }
         let is_for_shop = || SHOP_PATHS.iter().any(|prefix| head.uri.path().starts_with(prefix));
         if self.shop.handle.is_closed_to_shops() && checked.is_ok() && is_for_shop() {
-            self.shop.tally().rejected(Rejected::Unavailable);
+            self.shop.request_metrics().rejected(Rejected::Unavailable);
             checked = Err(outcome::cluster_stopped());
         }
         let mut response = match checked {
@@ -133,7 +133,7 @@ impl Front {
             Err(problem) => self.shop.refuse(problem),
         };
         if let Some(begun) = begun {
-            self.shop.notes.answered(begun, &id, response.status());
+            self.shop.trace_sampler().answered(begun, &id, response.status());
         }
         response.headers_mut().insert(key::HEADER, key);
         response.headers_mut().insert(key::ID_HEADER, id);

@@ -39,6 +39,7 @@ pub(crate) enum Cost {
 pub struct Shop {
     pub(super) handle: Handle,
     pub gate: Gate,
+    /// The released name of [`Self::trace_sampler`].
     pub notes: TraceSampler,
     limit: ConcurrencyLimit,
     /// A separate, small concurrency limit for reads of the ledger, so that sales never queue behind such reads.
@@ -71,14 +72,19 @@ impl Shop {
     }
 
     #[must_use]
-    pub const fn tally(&self) -> &RequestMetrics {
+    pub const fn request_metrics(&self) -> &RequestMetrics {
         &self.metrics
+    }
+
+    #[must_use]
+    pub const fn trace_sampler(&self) -> &TraceSampler {
+        &self.notes
     }
 
     /// Returns the number of operations in progress, and how many of them are still queued.
     #[must_use]
-    pub fn crowd(&self) -> (usize, usize) {
-        self.limit.crowd()
+    pub fn occupancy(&self) -> (usize, usize) {
+        self.limit.occupancy()
     }
 
     /// Answers a request that reaches no route with `problem`, and counts the request in the metrics.
@@ -130,7 +136,7 @@ impl Shop {
         let served = match cost {
             Cost::Lookup { ids } => self.lookups.serve(ids, self.limit.served(), read).await,
             Cost::Page => self.readers.serve(read).await,
-            Cost::Search => self.searches.serve(|| self.crowd().0 > 0, read()).await,
+            Cost::Search => self.searches.serve(|| self.occupancy().0 > 0, read()).await,
         };
         served.unwrap_or_else(|| Err(outcome::overloaded()))
     }

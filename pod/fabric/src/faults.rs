@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 #[doc(hidden)]
-pub use LinkFault as Illness;
+pub use crate::compat::Illness;
 
 /// The faults of the links to and from one peer. The default has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -15,6 +15,7 @@
 //! - [`faults`] and [`failpoint`]: faults and crashes that tests inject.
 
 pub mod clock;
+mod compat;
 mod event_log;
 pub mod event_loop;
 pub mod failpoint;
@@ -30,5 +31,6 @@ pub mod stores;
 pub mod version;
 
 pub use handle::Handle;
+
 #[doc(hidden)]
-pub use metrics as figures;
+pub use compat::figures;

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
 #[doc(hidden)]
-pub use PodMetrics as Figures;
+pub use crate::compat::Figures;
 
 const MAIL_MAX: usize = 256;
 

@@ -321,8 +321,8 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
         self.admit(requester, stamp, request)
     }
 
-    /// Answers a lookup from this replica's own records, for a pod that reads from a majority of the replicas instead of the
-    /// leader. `None` if `access` is not such a lookup.
+    /// Answers a query from this replica's own records, for a pod that reads from a majority of the replicas instead of the
+    /// leader. `None` if only the leader may answer `access`.
     pub fn show(&mut self, access: Access<M>) -> Option<Shown> {
         let (by, state) = self.position(&access)?;
         let Access::Lookup(query) = access else { return None };

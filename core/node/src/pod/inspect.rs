@@ -7,7 +7,7 @@ use crate::disks::Replace;
 use crate::health::handover;
 use crate::io::message::{Duty, Message};
 use crate::io::{Counts, Trace};
-use crate::shards::lookup::{Entity, Located};
+use crate::shards::locate::{Entity, Located};
 use kassa_contract::level::Level;
 use kassa_contract::request::NotReplaced;
 use kassa_contract::status::{PeerStatus, PlanStatus, Status};

@@ -38,7 +38,7 @@ enum Phase {
     FindBatch(u64),
     /// Stock has to give the price of the item that the request adds to a cart.
     Price,
-    /// The cart's shard has to look up the cart. The request then goes to the paying user's shard, which is a different one.
+    /// The cart's shard has to find the cart. The request then goes to the paying user's shard, which is a different one.
     Owner,
     /// The leader has to carry out the operation itself.
     Main,
@@ -48,7 +48,7 @@ enum Phase {
     Spread { batch: BatchRecord, left: usize },
     /// The cluster group has to record that all shards have the batch.
     Loaded { n: u64 },
-    /// The shards of the ids have to show their items or customers.
+    /// The shards of a lookup's ids have to show their items or customers.
     Lookup(Lookup),
 }
 
@@ -82,8 +82,8 @@ pub(super) struct OpenCall {
     since: Time,
     attempts: u32,
     /// Whether a quorum of replicas may answer the call instead of the leader.
-    pub(super) is_lookup: bool,
-    pub(super) gathering: Option<QuorumRead>,
+    pub(super) allows_quorum_read: bool,
+    pub(super) quorum_read: Option<QuorumRead>,
 }
 
 /// A quorum read in progress.
@@ -114,10 +114,10 @@ pub enum Action {
 
 #[derive(Default)]
 pub struct Ingress {
-    /// The open requests. This pod chooses the keys of this map and of `asked`, so no client can force collisions, and a cheap
+    /// The open requests. This pod chooses the keys of this map and of `calls`, so no client can force collisions, and a cheap
     /// hash function is safe.
-    clients: FxHashMap<ClientId, Box<OpenRequest>>,
-    pub(super) asked: FxHashMap<CallId, Box<OpenCall>>,
+    requests: FxHashMap<ClientId, Box<OpenRequest>>,
+    pub(super) calls: FxHashMap<CallId, Box<OpenCall>>,
     actions: VecDeque<Action>,
     next: u64,
     timing: Timing,
@@ -155,7 +155,7 @@ impl Ingress {
         Self { next: (seed << 20) >> 1, timing, ..Self::default() }
     }
     pub fn len(&self) -> usize {
-        self.clients.len()
+        self.requests.len()
     }
 
     /// The next call or reply to send. The router takes all of them after each input.
@@ -169,11 +169,11 @@ impl Ingress {
         client: ClientId,
         (request, typed): (Request, Typed),
         deadline: Time,
-        map: &Locator<'_>,
+        locator: &Locator<'_>,
     ) {
         let phase = if request.op.is_load() { Phase::LogBatch } else { first_phase(&typed, None) };
         let sent = self.pauses.sent(now);
-        let pending = OpenRequest {
+        let open_request = OpenRequest {
             request,
             typed,
             stamped_until: sent + self.timing.stamp_within,
@@ -185,48 +185,48 @@ impl Ingress {
             sent_on: false,
             is_relaxed: false,
         };
-        self.clients.insert(client, Box::new(pending));
-        self.advance(now, client, map);
+        self.requests.insert(client, Box::new(open_request));
+        self.advance(now, client, locator);
     }
 
     /// Forgets the request of a client that has disconnected. A request that loads a batch of test data continues, since no other
     /// pod would finish it.
     pub fn gone(&mut self, client: ClientId) {
-        if self.clients.get(&client).is_some_and(|pending| !pending.request.op.is_load()) {
-            self.clients.remove(&client);
-            self.asked.retain(|_, asked| asked.client != client);
+        if self.requests.get(&client).is_some_and(|open_request| !open_request.request.op.is_load()) {
+            self.requests.remove(&client);
+            self.calls.retain(|_, open_call| open_call.client != client);
         }
     }
 
     /// Makes the call that the request's phase needs. The request has no other call at this time.
-    fn advance(&mut self, now: Time, client: ClientId, map: &Locator<'_>) {
-        let Some(pending) = self.clients.get_mut(&client) else { return };
-        let mut request = pending.request.clone();
+    fn advance(&mut self, now: Time, client: ClientId, locator: &Locator<'_>) {
+        let Some(open_request) = self.requests.get_mut(&client) else { return };
+        let mut request = open_request.request.clone();
         if let Op::Lookup(module, ids) = &request.op {
-            let (lookup, calls) = Lookup::split(*module, ids, map.shards, map.level);
-            pending.phase = Phase::Lookup(lookup);
+            let (lookup, calls) = Lookup::split(*module, ids, locator.shards, locator.level);
+            open_request.phase = Phase::Lookup(lookup);
             for (shard, op) in calls {
-                let is_lookup = matches!(op, Op::Lookup(..));
+                let allows_quorum_read = matches!(op, Op::Lookup(..));
                 let operation = Operation {
                     request: Request { op, ..request },
                     incarnation: Incarnation(0),
                     price: None,
                 };
-                self.ask(now, client, shard, CallKind::Op(operation)).is_lookup = is_lookup;
+                self.ask(now, client, shard, CallKind::Op(operation)).allows_quorum_read = allows_quorum_read;
             }
             return self.finish_lookup(client);
         }
-        let mut shard = match &pending.typed {
-            Typed::Order(order, op) => match map.order(order) {
+        let mut shard = match &open_request.typed {
+            Typed::Order(order, op) => match locator.order(order) {
                 None => {
                     let refusal = Refusal::OrderNotFound(order.clone());
                     return self.reply(client, Outcome::Refused(refusal));
                 }
                 Some(Err(index)) => return self.find_batch(now, client, index),
                 Some(Ok((shard, incarnation))) => {
-                    pending.incarnation = incarnation;
-                    if matches!(op, CartOp::OfPayer(user, _) if map.user(user.as_str()) != shard) {
-                        pending.phase = Phase::Owner;
+                    open_request.incarnation = incarnation;
+                    if matches!(op, CartOp::OfPayer(user, _) if locator.user(user.as_str()) != shard) {
+                        open_request.phase = Phase::Owner;
                         let kind = CallKind::Owner { order: order.clone(), incarnation };
                         self.ask(now, client, shard, kind);
                         return;
@@ -234,24 +234,29 @@ impl Ingress {
                     shard
                 }
             },
-            Typed::CreateOrder(user) => map.user(user.as_str()),
+            Typed::CreateOrder(user) => locator.user(user.as_str()),
             Typed::Stock(..) | Typed::Payment(..) | Typed::Purchase(..) | Typed::Cluster(_) => {
-                fixed_shard(&pending.typed)
+                fixed_shard(&open_request.typed)
             }
         };
-        let mut is_lookup = is_lookup(&pending.typed);
-        if pending.phase == Phase::Price {
-            request.op = pending.typed.price_query().expect("only such a request has this phase");
-            (shard, is_lookup) = (fixed_shard(&Typed::of(&request.op, request.key, map.shards)), true);
+        let mut allows_quorum_read = allows_quorum_read(&open_request.typed);
+        if open_request.phase == Phase::Price {
+            request.op = open_request.typed.price_query().expect("only such a request has this phase");
+            (shard, allows_quorum_read) =
+                (fixed_shard(&Typed::of(&request.op, request.key, locator.shards)), true);
         }
-        let kind =
-            CallKind::Op(Operation { request, incarnation: pending.incarnation, price: pending.price });
-        self.ask(now, client, shard, kind).is_lookup = is_lookup;
+        let kind = CallKind::Op(Operation {
+            request,
+            incarnation: open_request.incarnation,
+            price: open_request.price,
+        });
+        self.ask(now, client, shard, kind).allows_quorum_read = allows_quorum_read;
     }
 
     /// Replies to a lookup, if all its calls are answered.
     fn finish_lookup(&mut self, client: ClientId) {
-        if let Some(Phase::Lookup(lookup)) = self.clients.get_mut(&client).map(|pending| &mut pending.phase)
+        if let Some(Phase::Lookup(lookup)) =
+            self.requests.get_mut(&client).map(|open_request| &mut open_request.phase)
             && let Some(answer) = lookup.take_answer()
         {
             self.reply(client, Outcome::Done(answer));
@@ -261,89 +266,99 @@ impl Ingress {
     fn ask(&mut self, now: Time, client: ClientId, shard: Shard, kind: CallKind) -> &mut OpenCall {
         self.next += 1;
         let id = CallId(self.next);
-        let trace = self.clients.get(&client).map_or(0, |pending| pending.request.id.0);
+        let trace = self.requests.get(&client).map_or(0, |open_request| open_request.request.id.0);
         let call = Call { id, shard, stamp: Stamp::default(), remaining_ms: 0, trace, kind };
-        let asked =
-            OpenCall { client, call, sent: None, since: now, attempts: 0, is_lookup: false, gathering: None };
+        let open_call = OpenCall {
+            client,
+            call,
+            sent: None,
+            since: now,
+            attempts: 0,
+            allows_quorum_read: false,
+            quorum_read: None,
+        };
         self.actions.push_back(Action::Send(id));
-        self.asked.entry(id).insert_entry(Box::new(asked)).into_mut()
+        self.calls.entry(id).insert_entry(Box::new(open_call)).into_mut()
     }
 
     /// Puts `stamp`, the leader's state as this pod last heard it, on a call that has none yet. The leader admits only writes
     /// with a recent stamp. An old write gets none, since the proxy may have retried it at another pod.
     pub fn stamp(&mut self, now: Time, id: CallId, stamp: Stamp) {
-        if let Some(asked) = self.asked.get_mut(&id)
-            && asked.call.stamp == Stamp::default()
-            && may_be_stamped(&self.clients, now, asked.client)
+        if let Some(open_call) = self.calls.get_mut(&id)
+            && open_call.call.stamp == Stamp::default()
+            && may_be_stamped(&self.requests, now, open_call.client)
         {
-            asked.call.stamp = stamp;
+            open_call.call.stamp = stamp;
         }
     }
 
     /// The call to send, with the time left until its client's deadline filled in. `None` if the client has gone.
     pub fn call(&mut self, now: Time, id: CallId) -> Option<Call> {
-        let asked = self.asked.get_mut(&id)?;
-        let pending = self.clients.get(&asked.client)?;
-        asked.call.remaining_ms = u32::try_from(pending.deadline.since(now).as_millis()).unwrap_or(u32::MAX);
-        Some(asked.call.clone())
+        let open_call = self.calls.get_mut(&id)?;
+        let open_request = self.requests.get(&open_call.client)?;
+        open_call.call.remaining_ms =
+            u32::try_from(open_request.deadline.since(now).as_millis()).unwrap_or(u32::MAX);
+        Some(open_call.call.clone())
     }
 
     pub fn shard_of(&self, id: CallId) -> Option<Shard> {
-        self.asked.get(&id).map(|asked| asked.call.shard)
+        self.calls.get(&id).map(|open_call| open_call.call.shard)
     }
 
     /// How often the call was sent, and how long it has waited.
     pub fn attempts(&self, now: Time, id: CallId) -> (u32, Span) {
-        self.asked.get(&id).map_or((0, Span(0)), |asked| (asked.attempts, now.since(asked.since)))
+        self.calls.get(&id).map_or((0, Span(0)), |open_call| (open_call.attempts, now.since(open_call.since)))
     }
 
     /// Records that the call was sent to the pod `to`. `me` is this pod.
     pub fn sent(&mut self, now: Time, id: CallId, to: PodId, me: PodId) {
-        let Some(asked) = self.asked.get_mut(&id) else { return };
-        asked.sent = Some((to, now));
-        asked.attempts += 1;
-        let Some(pending) = self.clients.get_mut(&asked.client) else { return };
-        let op = &pending.request.op;
+        let Some(open_call) = self.calls.get_mut(&id) else { return };
+        open_call.sent = Some((to, now));
+        open_call.attempts += 1;
+        let Some(open_request) = self.requests.get_mut(&open_call.client) else { return };
+        let op = &open_request.request.op;
         let only_reads =
-            op.is_read() || matches!(pending.phase, Phase::FindBatch(_) | Phase::Price | Phase::Owner);
+            op.is_read() || matches!(open_request.phase, Phase::FindBatch(_) | Phase::Price | Phase::Owner);
         // Record whether the request may now take effect, in which case a time-out must report an unknown outcome. That holds for
         // any write that is sent, except a cart edit sent to this pod itself: `edited` records that one, if the local replica
         // accepts it.
-        pending.sent_on |= !(only_reads || op.is_edit() && to == me);
+        open_request.sent_on |= !(only_reads || op.is_edit() && to == me);
     }
 
     /// Records that the local replica has accepted the call's cart edit. A time-out must then report an unknown outcome.
     pub fn edited(&mut self, id: CallId) {
-        if let Some(pending) = self.asked.get(&id).and_then(|asked| self.clients.get_mut(&asked.client)) {
-            pending.sent_on = true;
+        if let Some(open_request) =
+            self.calls.get(&id).and_then(|open_call| self.requests.get_mut(&open_call.client))
+        {
+            open_request.sent_on = true;
         }
     }
 
     /// Lets any replica serve a cart's operation that has waited too long for a leader. Returns `false` if the call needs the
     /// leader.
     pub fn relax(&mut self, now: Time, id: CallId) -> bool {
-        let Some(asked) = self.asked.get_mut(&id) else { return false };
-        let (CallKind::Op(operation) | CallKind::Anywhere(operation)) = &asked.call.kind else {
+        let Some(open_call) = self.calls.get_mut(&id) else { return false };
+        let (CallKind::Op(operation) | CallKind::Anywhere(operation)) = &open_call.call.kind else {
             return false;
         };
-        let Some(pending) = self.clients.get_mut(&asked.client) else { return false };
-        let is_waited_for = now < pending.given_up;
-        let anywhere = matches!(pending.typed, Typed::CreateOrder(_) | Typed::Order(_, CartOp::Find))
+        let Some(open_request) = self.requests.get_mut(&open_call.client) else { return false };
+        let is_waited_for = now < open_request.given_up;
+        let anywhere = matches!(open_request.typed, Typed::CreateOrder(_) | Typed::Order(_, CartOp::Find))
             || operation.request.op.is_edit() && is_waited_for;
-        pending.is_relaxed |= anywhere;
+        open_request.is_relaxed |= anywhere;
         let operation = operation.clone();
-        asked.call.kind = if anywhere { CallKind::Anywhere(operation) } else { CallKind::Op(operation) };
+        open_call.call.kind = if anywhere { CallKind::Anywhere(operation) } else { CallKind::Op(operation) };
         anywhere
     }
 
     /// The calls to send now: those that are unsent, have had no answer for `patience`, or for which `lost` returns `true`.
     /// `lost` gets the call's shard, and the pod to which the call was last sent.
     pub fn due(&self, now: Time, patience: Span, lost: &dyn Fn(Shard, Option<PodId>) -> bool) -> Vec<CallId> {
-        let is_due = |asked: &OpenCall| {
-            let late = asked.sent.is_none_or(|(_, at)| now.since(at) >= patience);
-            late || lost(asked.call.shard, asked.sent.map(|(to, _)| to))
+        let is_due = |open_call: &OpenCall| {
+            let late = open_call.sent.is_none_or(|(_, at)| now.since(at) >= patience);
+            late || lost(open_call.call.shard, open_call.sent.map(|(to, _)| to))
         };
-        let mut due: Vec<_> = self.asked.values().filter(|it| is_due(it)).map(|it| it.call.id).collect();
+        let mut due: Vec<_> = self.calls.values().filter(|it| is_due(it)).map(|it| it.call.id).collect();
         due.sort_unstable();
         due
     }
@@ -352,45 +367,46 @@ impl Ingress {
     /// `Unavailable`.
     pub fn expire(&mut self, now: Time) {
         let mut late: Vec<ClientId> =
-            self.clients.iter().filter(|(_, p)| p.deadline <= now).map(|(&client, _)| client).collect();
+            self.requests.iter().filter(|(_, it)| it.deadline <= now).map(|(&client, _)| client).collect();
         late.sort_unstable();
         // Free the room that an earlier burst of time-outs needed.
         self.actions.shrink_to(late.len().max(1));
         for client in late {
-            let sent_on = self.clients.get(&client).is_some_and(|pending| pending.sent_on);
+            let sent_on = self.requests.get(&client).is_some_and(|open_request| open_request.sent_on);
             let outcome = if sent_on { Outcome::Unknown } else { Outcome::Unavailable };
             self.end(client, outcome);
         }
     }
 
     fn end(&mut self, client: ClientId, outcome: Outcome) {
-        self.asked.retain(|_, asked| asked.client != client);
+        self.calls.retain(|_, open_call| open_call.client != client);
         self.reply(client, outcome);
     }
 
     /// Ends a request that has no call left.
     fn reply(&mut self, client: ClientId, outcome: Outcome) {
-        let Some(pending) = self.clients.remove(&client) else { return };
-        let is_stale = pending.is_relaxed && matches!(outcome, Outcome::Done(Answer::Order(_)));
+        let Some(open_request) = self.requests.remove(&client) else { return };
+        let is_stale = open_request.is_relaxed && matches!(outcome, Outcome::Done(Answer::Order(_)));
         self.actions.push_back(Action::Reply(client, Reply { outcome, is_stale }));
     }
 
     /// Handles the response to a call. A late or repeated response is ignored.
-    pub fn handle_response(&mut self, now: Time, id: CallId, response: Response, map: &Locator<'_>) {
-        let Some(asked) = self.asked.get_mut(&id) else { return };
-        let (client, shard) = (asked.client, asked.call.shard);
+    pub fn handle_response(&mut self, now: Time, id: CallId, response: Response, locator: &Locator<'_>) {
+        let Some(open_call) = self.calls.get_mut(&id) else { return };
+        let (client, shard) = (open_call.client, open_call.call.shard);
         match response {
             Response::AskAgain(leader) => {
                 // Retry at once only if another leader is named. Otherwise wait for the next check, or the call would spin
                 // between two pods that name each other, or at a leader that is not ready.
-                let asked_pod = asked.sent.take().map(|(to, _)| to);
-                let news = leader.is_some() && leader != asked_pod && asked.attempts < REDIRECTS_MAX;
-                if news {
+                let asked_pod = open_call.sent.take().map(|(to, _)| to);
+                let is_redirected =
+                    leader.is_some() && leader != asked_pod && open_call.attempts < REDIRECTS_MAX;
+                if is_redirected {
                     self.actions.push_back(Action::Send(id));
                 }
                 return;
             }
-            Response::Stale if !may_be_stamped(&self.clients, now, client) => {
+            Response::Stale if !may_be_stamped(&self.requests, now, client) => {
                 return self.end(client, Outcome::Unknown);
             }
             // Send the call again with a fresh stamp, and under a new id. A refusal of the old call may still arrive. With the
@@ -398,15 +414,18 @@ impl Ingress {
             Response::Stale => {
                 self.next += 1;
                 let again = CallId(self.next);
-                if let Some(mut asked) = self.asked.remove(&id) {
-                    (asked.call.id, asked.call.stamp) = (again, Stamp::default());
-                    self.asked.insert(again, asked);
+                if let Some(mut open_call) = self.calls.remove(&id) {
+                    (open_call.call.id, open_call.call.stamp) = (again, Stamp::default());
+                    self.calls.insert(again, open_call);
                 }
                 return self.actions.push_back(Action::Send(again));
             }
             Response::Overwritten(_) => {
-                self.asked.remove(&id);
-                return match self.clients.get(&client).and_then(|pending| pending.request.op.order()?.index())
+                self.calls.remove(&id);
+                return match self
+                    .requests
+                    .get(&client)
+                    .and_then(|open_request| open_request.request.op.order()?.index())
                 {
                     Some(index) => self.find_batch(now, client, index),
                     None => self.end(client, Outcome::Unknown),
@@ -414,14 +433,14 @@ impl Ingress {
             }
             // Retry later instead of passing `Overloaded` on. That outcome tells the client that nothing happened, but an earlier
             // copy of the call may have been accepted.
-            Response::Outcome(Outcome::Overloaded) if asked.attempts > 1 => {
-                asked.sent = None;
+            Response::Outcome(Outcome::Overloaded) if open_call.attempts > 1 => {
+                open_call.sent = None;
                 return;
             }
             // Retry instead of passing the refusal on, since another replica may have accepted an earlier copy of the edit.
-            Response::Outcome(Outcome::Refused(_)) if matches!(&asked.call.kind, CallKind::Anywhere(operation) if !operation.request.op.is_read()) =>
+            Response::Outcome(Outcome::Refused(_)) if matches!(&open_call.call.kind, CallKind::Anywhere(operation) if !operation.request.op.is_read()) =>
             {
-                asked.sent = None;
+                open_call.sent = None;
                 return;
             }
             Response::Outcome(_)
@@ -430,8 +449,8 @@ impl Ingress {
             | Response::NoBatch
             | Response::Done => {}
         }
-        self.asked.remove(&id);
-        self.answered(now, client, (shard, response), map);
+        self.calls.remove(&id);
+        self.answered(now, client, (shard, response), locator);
     }
 
     /// Handles the response that ends a request's current phase, and begins the next phase.
@@ -440,43 +459,44 @@ impl Ingress {
         now: Time,
         client: ClientId,
         (shard, response): (Shard, Response),
-        map: &Locator<'_>,
+        locator: &Locator<'_>,
     ) {
-        let Some(pending) = self.clients.get_mut(&client) else { return };
-        match (&mut pending.phase, response) {
+        let Some(open_request) = self.requests.get_mut(&client) else { return };
+        match (&mut open_request.phase, response) {
             (Phase::FindBatch(_), Response::Batch(batch)) => {
                 // The cart's shard depends on the batch of test data that created it. Use the batch in the response, since this
                 // pod's replica of the cluster group may not have it yet.
-                pending.phase = first_phase(&pending.typed, pending.price);
-                let known = map.order_batch;
+                open_request.phase = first_phase(&open_request.typed, open_request.price);
+                let known = locator.order_batch;
                 let order_batch = |index: u64| {
                     known(index).filter(|b| b.incarnation >= batch.incarnation).or(Some(batch.clone()))
                 };
-                let map = Locator { order_batch: &order_batch, ..*map };
-                self.advance(now, client, &map);
+                let locator = Locator { order_batch: &order_batch, ..*locator };
+                self.advance(now, client, &locator);
             }
             (&mut Phase::FindBatch(index), Response::NoBatch) => {
                 self.end(client, Outcome::Refused(Refusal::OrderNotFound(OrderId::of_index(index))))
             }
             (Phase::Price, Response::Outcome(Outcome::Done(Answer::Item { price, .. }))) => {
-                pending.price = Some(price);
-                pending.phase = Phase::Main;
-                self.advance(now, client, map);
+                open_request.price = Some(price);
+                open_request.phase = Phase::Main;
+                self.advance(now, client, locator);
             }
             (Phase::Owner, Response::Owner { order, removed }) => {
-                pending.phase = Phase::Main;
-                let Typed::Order(_, CartOp::OfPayer(user, _)) = &pending.typed else {
+                open_request.phase = Phase::Main;
+                let Typed::Order(_, CartOp::OfPayer(user, _)) = &open_request.typed else {
                     unreachable!("only a payer asks")
                 };
-                let (request, shard) = (pending.request.clone(), map.user(user.as_str()));
+                let (request, shard) = (open_request.request.clone(), locator.user(user.as_str()));
                 let order = CartRef { user: user.clone(), ..order };
                 self.ask(now, client, shard, CallKind::OfOrder { request, order, removed });
             }
             (Phase::LogBatch, Response::Batch(batch)) => {
                 let module =
                     if matches!(batch.load, Load::Items { .. }) { Module::Stock } else { Module::Payment };
-                pending.phase = Phase::Spread { batch: batch.clone(), left: usize::from(map.shards) };
-                for no in 0..map.shards {
+                open_request.phase =
+                    Phase::Spread { batch: batch.clone(), left: usize::from(locator.shards) };
+                for no in 0..locator.shards {
                     self.ask(now, client, Shard::new(module, no), CallKind::Log(batch.clone()));
                 }
             }
@@ -486,7 +506,7 @@ impl Ingress {
                     return;
                 }
                 let (n, incarnation) = (batch.load.n(), batch.incarnation);
-                pending.phase = Phase::Loaded { n };
+                open_request.phase = Phase::Loaded { n };
                 let kind = CallKind::Cluster(Command::Loaded(incarnation));
                 self.ask(now, client, Shard::CLUSTER, kind);
             }
@@ -502,20 +522,22 @@ impl Ingress {
     }
 
     fn find_batch(&mut self, now: Time, client: ClientId, index: u64) {
-        self.clients.entry(client).and_modify(|pending| pending.phase = Phase::FindBatch(index));
+        self.requests.entry(client).and_modify(|open_request| open_request.phase = Phase::FindBatch(index));
         self.ask(now, client, Shard::CLUSTER, CallKind::OrderBatch(index));
     }
 }
 
-fn may_be_stamped(clients: &FxHashMap<ClientId, Box<OpenRequest>>, now: Time, client: ClientId) -> bool {
-    clients.get(&client).is_some_and(|pending| pending.request.op.is_read() || now < pending.stamped_until)
+fn may_be_stamped(requests: &FxHashMap<ClientId, Box<OpenRequest>>, now: Time, client: ClientId) -> bool {
+    requests
+        .get(&client)
+        .is_some_and(|open_request| open_request.request.op.is_read() || now < open_request.stamped_until)
 }
 
 fn first_phase(typed: &Typed, price: Option<Money>) -> Phase {
     if price.is_none() && typed.price_query().is_some() { Phase::Price } else { Phase::Main }
 }
 
-const fn is_lookup(typed: &Typed) -> bool {
+const fn allows_quorum_read(typed: &Typed) -> bool {
     matches!(typed, Typed::Stock(_, Access::Lookup(_)) | Typed::Payment(_, Access::Lookup(_)))
 }
 

@@ -1,4 +1,5 @@
-//! Splits a lookup of items or customers into calls to their shards, and puts the answers together.
+//! A *lookup* reads items or customers of `/v1` by their ids. This file splits a lookup into calls to the shards of those ids, and
+//! puts the answers together.
 //!
 //! Each shard answers for itself, so a list of ids is no snapshot. An item and all its locations are in one shard, and so in one
 //! answer.

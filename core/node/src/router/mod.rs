@@ -13,7 +13,7 @@ use crate::config::Config;
 use crate::io::message::{Call, CallId, Message, Response, Stamp};
 use crate::io::{RoundBuffer, Routes, Stage};
 use crate::shards::Shards;
-use crate::shards::lookup::Entity;
+use crate::shards::locate::Entity;
 use ingress::{Action, Ingress, Locator};
 use kassa_contract::request::{NotScaled, Outcome, Refusal, Request};
 use kassa_protocols::ids::{Module, PodId, Shard};
@@ -76,7 +76,7 @@ impl Router {
     }
     /// How many requests of clients wait, and how many calls.
     pub fn waiting(&self) -> (usize, usize) {
-        (self.ingress.len(), self.ingress.asked.len())
+        (self.ingress.len(), self.ingress.calls.len())
     }
     pub const fn reads_settled(&self) -> u64 {
         self.reads_settled
@@ -118,7 +118,7 @@ impl Router {
         }
         pod.out.mark(request.id.0, Stage::Received);
         let now = pod.now;
-        self.advance(pod, |ingress, map| ingress.begin(now, client, (request, typed), deadline, map));
+        self.advance(pod, |ingress, locator| ingress.begin(now, client, (request, typed), deadline, locator));
     }
 
     pub fn handle_response(
@@ -129,7 +129,8 @@ impl Router {
         stamp: Stamp,
         response: Response,
     ) {
-        let Some(&Call { shard, trace, .. }) = self.ingress.asked.get(&id).map(|asked| &asked.call) else {
+        let Some(&Call { shard, trace, .. }) = self.ingress.calls.get(&id).map(|open_call| &open_call.call)
+        else {
             return;
         };
         let (now, is_put_off) = (pod.now, matches!(response, Response::AskAgain(_) | Response::Stale));
@@ -138,15 +139,15 @@ impl Router {
         if let Response::AskAgain(leader) = response {
             self.routes.redirect(now, shard, from, leader);
         }
-        self.advance(pod, |ingress, map| ingress.handle_response(now, id, response, map));
+        self.advance(pod, |ingress, locator| ingress.handle_response(now, id, response, locator));
     }
 
     /// Runs `step` on the open requests, and sends the calls and replies that result.
     fn advance(&mut self, pod: &mut RouterEnv, step: impl FnOnce(&mut Ingress, &Locator)) {
         let order_batch = |index| pod.shards.cluster().order_batch(index).cloned();
-        let map =
+        let locator =
             Locator { shards: self.config.shards, level: pod.shards.level(), order_batch: &order_batch };
-        step(&mut self.ingress, &map);
+        step(&mut self.ingress, &locator);
         while let Some(action) = self.ingress.next_action() {
             match action {
                 Action::Send(id) => self.send_call(pod, id),
@@ -158,12 +159,13 @@ impl Router {
     /// The shard of a cart, a user or an item. `None` for a cart id that belongs to no known shard.
     pub fn shard_of(&self, entity: &Entity, shards: &Shards) -> Option<Shard> {
         let order_batch = |index| shards.cluster().order_batch(index).cloned();
-        let map = Locator { shards: self.config.shards, level: shards.level(), order_batch: &order_batch };
+        let locator =
+            Locator { shards: self.config.shards, level: shards.level(), order_batch: &order_batch };
         Some(match entity {
-            Entity::Order(order) => map.order(order)?.ok()?.0,
-            Entity::User(user) => map.user(user.as_str()),
+            Entity::Order(order) => locator.order(order)?.ok()?.0,
+            Entity::User(user) => locator.user(user.as_str()),
             Entity::Item(item) => {
-                Shard { module: Module::Stock, no: shard_of(item.0.as_bytes(), map.shards) }
+                Shard { module: Module::Stock, no: shard_of(item.0.as_bytes(), locator.shards) }
             }
         })
     }

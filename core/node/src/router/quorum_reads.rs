@@ -21,31 +21,34 @@ impl Router {
     pub(super) fn reads_by_quorum(&mut self, pod: &mut RouterEnv, id: CallId, shard: Shard) -> bool {
         let (now, me, out) = (pod.now, self.config.me, &mut *pod.out);
         let protocol = if shard.module == Module::Stock { self.config.stock } else { self.config.payment };
-        let asked =
-            self.ingress.asked.get_mut(&id).filter(|asked| asked.is_lookup && protocol == Protocol::Quorum);
-        let Some(asked) = asked else { return false };
-        let CallKind::Op(operation) = &asked.call.kind else { return false };
-        if let Some(gathering) = &asked.gathering
-            && (now < gathering.until
+        let open_call = self
+            .ingress
+            .calls
+            .get_mut(&id)
+            .filter(|open_call| open_call.allows_quorum_read && protocol == Protocol::Quorum);
+        let Some(open_call) = open_call else { return false };
+        let CallKind::Op(operation) = &open_call.call.kind else { return false };
+        if let Some(quorum_read) = &open_call.quorum_read
+            && (now < quorum_read.until
                 || self.routes.leader(shard).is_some_and(|leader| out.can_reach(leader)))
         {
-            return now < gathering.until;
+            return now < quorum_read.until;
         }
         let all = self.routes.replicas(shard);
         let replicas: Vec<PodId> = all.iter().copied().filter(|&pod| out.is_up(pod)).collect();
         if replicas.len() <= all.len() / 2 {
             return false;
         }
-        out.mark(asked.call.trace, Stage::SentToReplicas(shard));
+        out.mark(open_call.call.trace, Stage::SentToReplicas(shard));
         let op = &operation.request.op;
         let has_replica = replicas.contains(&me) && pod.shards.group(shard).is_some();
         // A repeat asks all replicas for their values, since the own one may be what has kept the read from ending.
-        let awaits_own = has_replica && matches!(op, Op::Lookup(..)) && asked.gathering.is_none();
+        let awaits_own = has_replica && matches!(op, Op::Lookup(..)) && open_call.quorum_read.is_none();
         for &replica in replicas.iter().filter(|&&replica| replica == me || !awaits_own) {
             out.send_or_relay(replica, Message::Read { shard, id, op: op.clone() });
         }
         let (until, answers) = (now + self.config.timing.read_patience, Vec::with_capacity(replicas.len()));
-        asked.gathering = Some(QuorumRead { until, replicas, awaits_own, answers });
+        open_call.quorum_read = Some(QuorumRead { until, replicas, awaits_own, answers });
         true
     }
 
@@ -72,15 +75,16 @@ impl Router {
 
     /// Continues a read that has waited for this pod's `own` replica.
     fn ask_other_replicas(&mut self, pod: &mut RouterEnv, id: CallId, own: ReadState) {
-        let Some(asked) = self.ingress.asked.get_mut(&id) else { return };
-        let (CallKind::Op(operation), Some(gathering)) = (&asked.call.kind, &mut asked.gathering) else {
+        let Some(open_call) = self.ingress.calls.get_mut(&id) else { return };
+        let (CallKind::Op(operation), Some(quorum_read)) = (&open_call.call.kind, &mut open_call.quorum_read)
+        else {
             return;
         };
-        if !std::mem::take(&mut gathering.awaits_own) {
+        if !std::mem::take(&mut quorum_read.awaits_own) {
             return;
         }
-        for &replica in gathering.replicas.iter().filter(|&&replica| replica != self.config.me) {
-            let (shard, op) = (asked.call.shard, operation.request.op.clone());
+        for &replica in quorum_read.replicas.iter().filter(|&&replica| replica != self.config.me) {
+            let (shard, op) = (open_call.call.shard, operation.request.op.clone());
             let question = if own.is_settled() {
                 Message::ReadPosition { id, op }
             } else {
@@ -91,10 +95,10 @@ impl Router {
     }
 
     fn gather(&mut self, pod: &mut RouterEnv, id: CallId, answer: ReplicaAnswer) {
-        let (now, from, Some(asked)) = (pod.now, answer.from, self.ingress.asked.get_mut(&id)) else {
+        let (now, from, Some(open_call)) = (pod.now, answer.from, self.ingress.calls.get_mut(&id)) else {
             return;
         };
-        let Some(QuorumRead { until, replicas, answers, .. }) = &mut asked.gathering else { return };
+        let Some(QuorumRead { until, replicas, answers, .. }) = &mut open_call.quorum_read else { return };
         answers.retain(|earlier| earlier.from != from);
         answers.push(answer);
         let positions: Vec<_> = answers.iter().map(|answer| answer.position).collect();
@@ -103,12 +107,12 @@ impl Router {
                 let response =
                     Response::Outcome(answers[index].value.take().expect("the verdict names a value"));
                 self.reads_settled += 1;
-                pod.out.mark(asked.call.trace, Stage::AnsweredBy(from));
-                self.advance(pod, |ingress, map| ingress.handle_response(now, id, response, map));
+                pod.out.mark(open_call.call.trace, Stage::AnsweredBy(from));
+                self.advance(pod, |ingress, locator| ingress.handle_response(now, id, response, locator));
             }
             Verdict::Wait => {
                 let all_have_answered = answers.len() == replicas.len();
-                if all_have_answered && now < *until && self.routes.leader(asked.call.shard).is_some() {
+                if all_have_answered && now < *until && self.routes.leader(open_call.call.shard).is_some() {
                     *until = now;
                     self.send_call(pod, id);
                 }

@@ -9,7 +9,7 @@ mod cluster;
 mod compat;
 pub mod export;
 mod inspect;
-pub mod lookup;
+pub mod locate;
 mod members;
 mod messages;
 mod payment;

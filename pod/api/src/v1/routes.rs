@@ -227,8 +227,11 @@ impl Routes<'_> {
                                  key: Result<Key, Problem>,
                                  taken: Taken,
                                  request: Request| {
-            let timer =
-                if is_purchase { shop.tally().begin_purchase(path) } else { shop.tally().begin(path) };
+            let timer = if is_purchase {
+                shop.request_metrics().begin_purchase(path)
+            } else {
+                shop.request_metrics().begin(path)
+            };
             let actor = if is_purchase {
                 shop.gate.check(request.headers(), right).map(|()| None)
             } else {

@@ -256,10 +256,10 @@ impl Cluster {
         let exporter = collector.as_ref().map(otlp::Exporter::start);
         let subject = |sampled: &SampledRequest| hash_id(sampled.id.as_bytes()).0;
         loop {
-            self.sources.shop.notes.wait().await;
-            self.sources.shop.notes.set_pods(self.pods(true).len());
+            self.sources.shop.trace_sampler().wait().await;
+            self.sources.shop.trace_sampler().set_pods(self.pods(true).len());
             tokio::time::sleep(GATHER_EVERY).await;
-            let sampled = self.sources.shop.notes.take();
+            let sampled = self.sources.shop.trace_sampler().take();
             let Some(oldest) = sampled.iter().map(|sampled| sampled.began_us).min() else { continue };
             let marks =
                 self.marks(sampled.iter().map(subject).collect(), oldest.saturating_sub(EARLIER_US)).await;

@@ -86,7 +86,7 @@ impl Sources {
     }
 
     fn shops(&self, page: &mut Page<'_>) {
-        let counts = self.shop.tally().read();
+        let counts = self.shop.request_metrics().read();
         let of = |(route, code), count| ([label("route", route), label("code", code)].concat(), count);
         page.values(
             "kassa_http_requests_total",
@@ -106,13 +106,13 @@ impl Sources {
         page.value(
             "kassa_http_requests_in_progress",
             "Requests from shops that are queued or being served",
-            self.shop.crowd().0,
+            self.shop.occupancy().0,
         );
     }
 
     fn work(&self, page: &mut Page<'_>, figures: &PodMetrics, silence: Duration) {
         let queues = [
-            ("turn", self.shop.crowd().1 as u64),
+            ("turn", self.shop.occupancy().1 as u64),
             ("event_loop", self.handle.queued() as u64),
             ("units", figures.node.waiting),
         ];

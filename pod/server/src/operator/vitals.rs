@@ -99,7 +99,7 @@ impl Vitals {
     fn total(&self) -> Sales {
         let figures = self.sources.handle.board().newest();
         let it = figures.map(|(_, figures)| figures.node.counts.checkouts).unwrap_or_default();
-        let http = self.sources.shop.tally().read();
+        let http = self.sources.shop.request_metrics().read();
         let failed =
             http.sales.iter().filter(|(status, _)| is_failure(**status)).map(|(_, count)| count).sum();
         let took = http.sale_durations;

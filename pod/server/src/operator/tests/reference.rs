@@ -16,7 +16,7 @@ const FIXED_LABELS: [&str; 4] = ["outcome", "queue", "reason", "stage"];
 fn all_metrics() -> String {
     let (handle, _events) = Handle::channel(8, Clock::start());
     let shop = Arc::new(Shop::new(handle.clone(), &Limits::default(), Gate::OPEN));
-    drop(shop.tally().begin("/v1/items"));
+    drop(shop.request_metrics().begin("/v1/items"));
     let mut metrics = PodMetrics { syncs: [("stock", Histogram::default())].into(), ..PodMetrics::default() };
     metrics.node.may_keep_ledger = true;
     metrics.node.counts.sold_by_currency.entry(Currency(*b"EUR")).or_default();

@@ -14,7 +14,7 @@ use kassa_shop::{payment, stock};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The most log bytes that one lookup decodes. A lookup runs on the event loop, so all requests wait meanwhile.
+/// The most log bytes that are decoded for one history. That work runs on the event loop, so all requests wait meanwhile.
 const LOG_BYTES_MAX: usize = 128 << 10;
 /// The most events in a history. The latest ones are kept.
 const EVENTS_MAX: usize = 50;

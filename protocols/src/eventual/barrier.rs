@@ -27,7 +27,9 @@ impl Replica {
     /// Returns a ticket for a read of the current state. `Event::Passed` reports the ticket once that state is durable.
     /// `Event::Void` reports it if this owner is replaced first, and the read must then be retried at the new owner.
     pub fn barrier(&mut self) -> u64 {
-        let (seq, merged, ballot) = (self.seq, self.merged, self.owning());
+        let seq = self.seq;
+        let merged = self.merged;
+        let ballot = self.owning();
         if merged > self.merged_asked {
             self.merged_asked = merged;
             self.out.send.push((self.config.me.pod, Message::Stored { seq, merged }));

@@ -95,16 +95,23 @@ impl Replica {
         let wait = self.config.timing.resend;
         let probes = self.probes(ballot);
         let Some(peer) = self.peers.get_mut(&pod) else { return };
-        let (held, open, again_at) = (peer.acked, (0..BUCKETS).collect(), now + wait);
-        peer.comparison =
-            Some(Comparison { round, ballot, held, open, probes, wait, again_at, ..Comparison::default() });
+        peer.comparison = Some(Comparison {
+            round,
+            ballot,
+            held: peer.acked,
+            open: (0..BUCKETS).collect(),
+            probes,
+            wait,
+            again_at: now + wait,
+            ..Comparison::default()
+        });
         self.ask(pod);
     }
 
     /// Sends the comparison's current request. A retry keeps the same number, so an answer to any attempt counts.
     fn ask(&mut self, pod: PodId) {
         let Some(comparison) = self.peers.get(&pod).and_then(|peer| peer.comparison.as_ref()) else { return };
-        let (round, ballot) = (comparison.round, comparison.ballot);
+        let Comparison { round, ballot, .. } = *comparison;
         let message = if let Some((bucket, after)) = comparison.page.clone() {
             Message::Page { round, bucket, after, count: self.asked_max }
         } else if comparison.wanted.is_empty() {
@@ -197,7 +204,8 @@ impl Replica {
         if !self.is_current(member) {
             return false;
         }
-        let (changed_at, resend) = (self.changed_at, self.config.timing.resend);
+        let changed_at = self.changed_at;
+        let resend = self.config.timing.resend;
         let Some(peer) = self.peers.get_mut(&member.pod) else { return false };
         let has_all = peer.has >= ballot && peer.acked >= changed_at;
         if !has_all && peer.up && peer.asked_at.is_none_or(|at| now.since(at) >= resend) {
@@ -269,7 +277,8 @@ impl Replica {
                 entities.extend(sets.list(bucket));
             }
         }
-        let (seq, owning) = (self.seq, self.owning());
+        let seq = self.seq;
+        let owning = self.owning();
         self.out.send.push((from, Message::Compared(Compared { round, seq, owning, entities, more })));
     }
 
@@ -280,7 +289,8 @@ impl Replica {
         Compared { round, seq, owning, entities, more }: Compared,
         sets: &mut dyn Sets,
     ) {
-        let (asked_max, wait_max) = (self.asked_max, Span(self.config.timing.resend.0 * WAITS_MAX));
+        let asked_max = self.asked_max;
+        let wait_max = Span(self.config.timing.resend.0 * WAITS_MAX);
         let next_round = self.next_round();
         // Is a full transfer in progress from a peer that still responds?
         let sends_all = |comparison: &Comparison| comparison.page.is_some() && comparison.wait < wait_max;
@@ -298,7 +308,8 @@ impl Replica {
             }
         }
         comparison.probes = 0;
-        let (listed, first) = (entities.len(), entities.first().map(|(entity, _)| bucket_of(entity)));
+        let listed = entities.len();
+        let first = entities.first().map(|(entity, _)| bucket_of(entity));
         comparison.wanted = differing(entities, sets);
         if comparison.wanted.len() > asked_max.max(listed / 2) {
             comparison.wanted.clear();
@@ -307,7 +318,8 @@ impl Replica {
             let is_first = owning.is_some() || comparison.waits;
             if comparison.ballot.is_none() && (is_sent_all || !is_first) {
                 comparison.open = (0..BUCKETS).collect();
-                (comparison.waits, comparison.again_at) = (true, now + wait_max);
+                comparison.waits = true;
+                comparison.again_at = now + wait_max;
                 // Ignore late answers to this request: they may report buckets as equal that have since diverged.
                 comparison.round = next_round;
                 return;
@@ -319,19 +331,21 @@ impl Replica {
 
     /// Schedules another probe of the buckets that have differed in every probe so far.
     fn probe_again(&mut self, now: Time, pod: PodId) {
-        let (round, pause) = (self.next_round(), self.config.timing.collect);
+        let round = self.next_round();
         let Some(comparison) = self.peers.get_mut(&pod).and_then(|peer| peer.comparison.as_mut()) else {
             return;
         };
         debug_assert!((1..=PROBES).contains(&comparison.probes), "the comparison has a probe left");
-        let pause = Span(pause.0 << (PROBES - comparison.probes).min(PAUSE_DOUBLINGS_MAX));
+        let doublings = (PROBES - comparison.probes).min(PAUSE_DOUBLINGS_MAX);
+        let pause = Span(self.config.timing.collect.0 << doublings);
         comparison.probes -= 1;
         if comparison.ballot.is_some() {
             self.go_on(now, pod);
         } else {
             // Start at half the timeout, because `tick_comparison` doubles it when it sends the probe.
-            let wait = Span(self.config.timing.resend.0 / 2);
-            (comparison.round, comparison.wait, comparison.again_at) = (round, wait, now + pause);
+            comparison.wait = Span(self.config.timing.resend.0 / 2);
+            comparison.round = round;
+            comparison.again_at = now + pause;
         }
     }
 
@@ -341,10 +355,10 @@ impl Replica {
     }
 
     pub(super) fn on_not_under(&mut self, now: Time, from: PodId, round: u64, theirs: Ballot) {
-        let (collect, resend) = (self.config.timing.collect, self.config.timing.resend);
+        let timing = self.config.timing;
         if let Some(comparison) = self.comparison(from, round) {
             let soon = comparison.ballot.is_some_and(|ballot| theirs < ballot);
-            comparison.wait = if soon { collect } else { resend };
+            comparison.wait = if soon { timing.collect } else { timing.resend };
             comparison.again_at = now + comparison.wait;
         }
     }
@@ -427,7 +441,7 @@ impl Replica {
             self.ask(from);
             return;
         }
-        let (ballot, first, held) = (comparison.ballot, comparison.first, comparison.held);
+        let Comparison { ballot, first, held, .. } = *comparison;
         peer.comparison = None;
         peer.compare_at = now + timing.compare;
         self.out.events.push(Event::Compared);
@@ -479,7 +493,9 @@ impl Replica {
             |member| member == self.config.me || self.peer(member).is_some_and(|it| it.collected);
         if self.members.is_quorum(is_collected) && self.promised == ballot {
             self.owner = Owner::Owning(ballot);
-            (self.caught_up, self.has, self.changed_at) = (true, ballot, self.seq);
+            self.caught_up = true;
+            self.has = ballot;
+            self.changed_at = self.seq;
             self.out.events.push(Event::Owning { ballot });
             self.out.send.extend(self.peers.keys().map(|&pod| (pod, Message::Owning { asks: false })));
         }

@@ -364,7 +364,8 @@ impl Replica {
         let pods: Vec<PodId> = self.peers.keys().copied().collect();
         for &pod in &pods {
             let peer = self.peers.get_mut(&pod).expect("just listed");
-            (peer.collected, peer.gathered) = (false, 0);
+            peer.collected = false;
+            peer.gathered = 0;
         }
         for pod in pods {
             self.collect_from(now, pod);

@@ -151,7 +151,8 @@ impl Replica {
     /// Reports the pending edits that are now durable, or *fenced*: made by an owner that has since been replaced. Then
     /// resolves pending reads.
     pub(super) fn settle(&mut self) {
-        let (held, promised) = (self.stored.min(self.held_by_majority()), self.promised);
+        let held = self.stored.min(self.held_by_majority());
+        let promised = self.promised;
         let mut settled = |edit: &Pending| {
             if edit.ballot.is_some_and(|ballot| ballot < promised) {
                 self.out.events.push(Event::Fenced { seq: edit.seq });

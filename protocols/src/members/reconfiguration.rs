@@ -32,6 +32,18 @@ pub struct Reconfiguration<'a> {
     pub may_begin_joint: bool,
 }
 
+/// The state of a move whose joint membership is in the log.
+enum Move {
+    /// A new member is absent or still catches up, so the old members keep their votes.
+    Joining,
+    /// All new members have caught up.
+    Joined,
+    /// The plan no longer wants a member that joins, or again wants one that leaves.
+    TakenBack,
+    /// A member has lost its disk before all new members have caught up.
+    DiskLost,
+}
+
 impl Reconfiguration<'_> {
     /// The membership that should follow `members`. `None` if those are the wanted ones, or if no change is safe yet.
     /// The leader never removes itself.
@@ -95,33 +107,60 @@ impl Reconfiguration<'_> {
         Some(Members::of(self.staying(members).chain(ready).chain(leaving).take(count)))
     }
 
-    /// The half of `joint` that follows it: the new one once its members have caught up, or the old one if the move is
-    /// taken back. While a new member is absent, the old members keep their votes.
+    /// The half of `joint` that follows it, if the move can end now.
     ///
-    /// Nothing else may follow, not even the removal of a lost disk. Otherwise this could happen: p0, p1 and p2 are
-    /// becoming p0, p1 and p3. The plan changes, p2 removes p0 and commits with p3, while p0 and p1 elect a second leader.
+    /// ```text
+    ///                                   Joining
+    ///                                   ┌─────┐
+    ///                                   ▼     │
+    /// ┌─────────────┐  begin_joint   ┌────────┴────┐    Joined     ┌─────────────┐
+    /// │ old members │ ─────────────▶ │    joint    │ ────────────▶ │ new members │
+    /// └─────────────┘                └──────┬──────┘               └─────────────┘
+    ///        ▲                              │
+    ///        └──── TakenBack, DiskLost ─────┘
+    /// ```
+    ///
+    /// Either half is safe, because each joint quorum contains a majority of that half. Nothing else may follow, not even the
+    /// removal of a lost disk. Otherwise this could happen: p0, p1 and p2 are becoming p0, p1 and p3. The plan changes, p2
+    /// removes p0 and commits with p3, while p0 and p1 elect a second leader.
     fn end_joint(&self, joint: &Members) -> Option<Members> {
         let (old, new) = (joint.old_half(), joint.new_half());
+        match self.state_of_move(joint) {
+            Move::Joining => None,
+            Move::Joined => self.half_with_leader(joint, new, old),
+            Move::TakenBack => self.half_with_leader(joint, old, new),
+            // Only a membership that is not joint can drop the lost disk, and the old members need not wait for anybody.
+            Move::DiskLost => self.half_with_leader(joint, old, new),
+        }
+    }
+
+    fn state_of_move(&self, joint: &Members) -> Move {
+        let (old, new) = (joint.old_half(), joint.new_half());
         let joining = || new.iter().filter(|&member| !old.contains(member));
-        let is_taken_back = joining().any(|member| !self.wanted.contains(member))
-            || self.staying(&old).any(|member| !new.contains(member));
-        let have_joined = joining().all(|member| member == self.leader || (self.has_caught_up)(member));
-        let has_lost_disk = joint.iter().any(|member| self.is_lost(member));
-        let (half, other) = if have_joined && !is_taken_back {
-            (new, old)
-        } else if is_taken_back || has_lost_disk {
-            (old, new)
+        let adds_unwanted = joining().any(|member| !self.wanted.contains(member));
+        let removes_wanted = self.staying(&old).any(|member| !new.contains(member));
+        if adds_unwanted || removes_wanted {
+            Move::TakenBack
+        } else if joining().all(|member| member == self.leader || (self.has_caught_up)(member)) {
+            Move::Joined
+        } else if self.has_lost_disk(joint) {
+            Move::DiskLost
         } else {
-            return None;
-        };
-        if half.contains(self.leader) {
-            return Some(half);
+            Move::Joining
+        }
+    }
+
+    /// The `preferred` half of `joint`, if the leader is in it. A leader cannot remove itself. So it otherwise leaves the
+    /// choice to its successor, or takes the `fallback` half if no handover will come.
+    fn half_with_leader(&self, joint: &Members, preferred: Members, fallback: Members) -> Option<Members> {
+        if preferred.contains(self.leader) {
+            return Some(preferred);
         }
         // A handover waits for the leader's entries to be chosen, and a large write quorum may need the lost disk for that.
         let will_hand_over = !self.wanted.contains(self.leader)
-            && !has_lost_disk
+            && !self.has_lost_disk(joint)
             && self.staying(joint).any(|member| self.is_present(member));
-        (!will_hand_over).then_some(other)
+        (!will_hand_over).then_some(fallback)
     }
 
     /// Adds or removes one member. A new member joins before an old one leaves, so that the shard can still survive a
@@ -173,6 +212,9 @@ impl Reconfiguration<'_> {
     /// Whether the plan wants a newer disk of the member's pod.
     fn is_lost(&self, member: Member) -> bool {
         self.wanted.iter().any(|it| it.pod == member.pod && it.disk > member.disk)
+    }
+    fn has_lost_disk(&self, members: &Members) -> bool {
+        members.iter().any(|member| self.is_lost(member))
     }
     fn is_present(&self, member: Member) -> bool {
         member == self.leader || (self.presence)(member) == Presence::KeepsUp

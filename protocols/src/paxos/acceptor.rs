@@ -77,7 +77,9 @@ impl Replica {
         self.heard(now);
         let applied = self.log.applied();
         let first = index.max(applied + 1);
-        let (mut tail, mut next, mut bytes) = (Vec::new(), None, 0);
+        let mut tail = Vec::new();
+        let mut next = None;
+        let mut bytes = 0;
         for at in first..=self.log.last() {
             let Some(entry) = self.log.get(at) else { break };
             if bytes >= MESSAGE_BYTES_MAX {
@@ -198,7 +200,8 @@ impl Replica {
     }
 
     pub(super) fn acknowledge(&mut self, from: PodId, ballot: Ballot) {
-        let (accepted, applied) = (self.accepted_in(ballot), self.log.applied());
+        let accepted = self.accepted_in(ballot);
+        let applied = self.log.applied();
         self.out.send.push((from, Message::Accepted { ballot, accepted, applied }));
     }
 

@@ -172,10 +172,8 @@ impl Replica {
             self.stand_at = now + self.config.timing.heartbeat + self.stagger();
         }
         let leader = if lost { None } else { self.leader };
-        let (ballot, applied) = (self.promised, self.log.applied());
-        self.out
-            .send_early
-            .push((from, Message::PreVoted(PreVoted { ballot, poll, granted, applied, leader })));
+        let answer = PreVoted { ballot: self.promised, poll, granted, applied: self.log.applied(), leader };
+        self.out.send_early.push((from, Message::PreVoted(answer)));
     }
 
     pub(super) fn on_pre_voted(&mut self, now: Time, from: PodId, answer: PreVoted) {
@@ -225,8 +223,14 @@ impl Replica {
             parts: self.log.members().iter().map(|member| Part::of(member.pod, next)).collect(),
         });
         // The candidate's own promise counts once it is durable. The message omits the log, which is available locally.
-        let (applied, accepted, tail) = (self.log.applied(), Ballot::ZERO, Vec::new());
-        let promise = Message::Promise { ballot, applied, accepted, first: next, tail, next: None };
+        let promise = Message::Promise {
+            ballot,
+            applied: self.log.applied(),
+            accepted: Ballot::ZERO,
+            first: next,
+            tail: Vec::new(),
+            next: None,
+        };
         self.out.send.push((self.config.me.pod, promise));
         self.prepare(now, None);
     }

@@ -189,7 +189,8 @@ impl Replica {
             if peer.told + self.config.timing.untold_max <= self.committed
                 || peer.untold_bytes > self.config.history_bytes_max / UNTOLD_PART
             {
-                (peer.told, peer.untold_bytes) = (self.committed, 0);
+                peer.told = self.committed;
+                peer.untold_bytes = 0;
             }
             self.out.send_early.push((
                 peer.id,
@@ -326,7 +327,9 @@ impl Replica {
             return;
         }
         self.pace_catch_up();
-        let (ballot, committed, is_idle) = (self.promised, self.committed, self.is_idle(now));
+        let ballot = self.promised;
+        let committed = self.committed;
+        let is_idle = self.is_idle(now);
         let heartbeat = if is_idle {
             Message::Quiet { ballot, committed }
         } else {
@@ -386,7 +389,8 @@ impl Replica {
     /// entries.
     pub(super) fn greet(&mut self, now: Time, i: usize) {
         let Role::Leader(leader) = &self.role else { return };
-        let (ballot, committed) = (self.promised, self.committed);
+        let ballot = self.promised;
+        let committed = self.committed;
         let read = leader.reads.unanswered().filter(|_| self.peers[i].voter);
         self.out.send_early.push((self.peers[i].id, Message::Heartbeat { ballot, committed }));
         if let Some(round) = read {

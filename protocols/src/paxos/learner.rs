@@ -146,7 +146,8 @@ impl Replica {
         if matches!(self.role, Role::Leader(_)) {
             return;
         }
-        let (before, promised) = (self.log.applied(), self.promised);
+        let applied_before = self.log.applied();
+        let promised_before = self.promised;
         for (index, entry) in (first..).zip(entries) {
             if index != self.log.applied() + 1 {
                 continue;
@@ -155,10 +156,10 @@ impl Replica {
             self.apply(entry.clone());
             self.out.persist.push(Record::Chosen { index, entry });
         }
-        if self.log.applied() == before {
+        if self.log.applied() == applied_before {
             return;
         }
-        self.overtaken(now, promised);
+        self.overtaken(now, promised_before);
         self.committed = self.committed.max(applied);
         self.catch_up_at = now;
         if self.log.applied() < applied {

@@ -458,8 +458,13 @@ impl Replica {
     /// The position at the applied index, for a checkpoint or a snapshot.
     #[must_use]
     pub fn durable(&self) -> Durable {
-        let (promised, accepted, applied) = (self.promised, self.accepted, self.log.applied());
-        let members = *self.log.settled_members();
-        Durable { promised, accepted, applied, time: self.time, lead: self.lead, members }
+        Durable {
+            promised: self.promised,
+            accepted: self.accepted,
+            applied: self.log.applied(),
+            time: self.time,
+            lead: self.lead,
+            members: *self.log.settled_members(),
+        }
     }
 }

@@ -69,7 +69,8 @@ impl Replica {
         if let Role::Leader(leader) = &mut self.role {
             leader.heartbeat_at = now;
             for peer in self.peers.iter_mut().filter(|peer| peer.is_quiet) {
-                (peer.is_quiet, peer.heard_at) = (false, now);
+                peer.is_quiet = false;
+                peer.heard_at = now;
             }
             return;
         }

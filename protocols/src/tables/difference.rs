@@ -56,7 +56,9 @@ impl Difference {
     fn next_own(&mut self, state: &State, is_wanted: impl Fn(&Bytes) -> bool) -> Option<(Bytes, Bytes)> {
         while self.own.is_empty() && !self.at_end {
             let (page, read) = state.page(&[], &self.read, PAGE_RECORDS, usize::MAX);
-            (self.own, self.read, self.at_end) = (page.records.into(), read, page.at_end);
+            self.own = page.records.into();
+            self.read = read;
+            self.at_end = page.at_end;
         }
         self.own.pop_front_if(|(key, _)| is_wanted(key))
     }

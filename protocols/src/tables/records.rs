@@ -75,7 +75,8 @@ fn widen(hash: u32) -> u64 {
 
 /// The first bytes of a key, as a number that sorts like them. It decides most comparisons without a look at the buffer.
 fn beginning(key: &[u8]) -> u128 {
-    let (mut bytes, length) = ([0; 16], key.len().min(16));
+    let mut bytes = [0; 16];
+    let length = key.len().min(16);
     bytes[..length].copy_from_slice(&key[..length]);
     u128::from_be_bytes(bytes)
 }
@@ -101,7 +102,9 @@ impl Records {
 
     /// Sets a record, or deletes it if `value` is `None`. A record that is already cached keeps its `fresh` flag.
     pub fn put(&mut self, key: &[u8], value: Option<&[u8]>, flags: Flags) {
-        let (hash, exists, value) = (hash(key), value.is_some(), value.unwrap_or_default());
+        let hash = hash(key);
+        let exists = value.is_some();
+        let value = value.unwrap_or_default();
         let key_bytes = key.len().try_into().expect("a key has less than 64 KiB");
         let value_bytes = value.len().try_into().expect("a value has less than 4 GiB");
         let mut new = Slot { at: self.buffer.len(), hash, value_bytes, key_bytes, exists, flags };
@@ -165,7 +168,8 @@ impl Records {
         // Under a steady load the next buffer gets about as full as this one. Without a margin, it would have to grow, and be
         // copied, just before the next checkpoint.
         let next = Vec::with_capacity(self.used_bytes + self.used_bytes / 2);
-        let (old, held) = (Bytes::from(std::mem::replace(&mut self.buffer, next)), self.len());
+        let old = Bytes::from(std::mem::replace(&mut self.buffer, next));
+        let held = self.len();
         self.slots.retain(|slot| {
             let clean = Flags { dirty: false, touched: false, fresh: false };
             let Flags { dirty, touched, fresh } = std::mem::replace(&mut slot.flags, clean);

@@ -393,7 +393,8 @@ impl Ingress {
     /// Handles the response to a call. A late or repeated response is ignored.
     pub fn handle_response(&mut self, now: Time, id: CallId, response: Response, locator: &Locator<'_>) {
         let Some(open_call) = self.calls.get_mut(&id) else { return };
-        let (client, shard) = (open_call.client, open_call.call.shard);
+        let client = open_call.client;
+        let shard = open_call.call.shard;
         match response {
             Response::AskAgain(leader) => {
                 // Retry at once only if another leader is named. Otherwise wait for the next check, or the call would spin
@@ -415,7 +416,8 @@ impl Ingress {
                 self.next += 1;
                 let again = CallId(self.next);
                 if let Some(mut open_call) = self.calls.remove(&id) {
-                    (open_call.call.id, open_call.call.stamp) = (again, Stamp::default());
+                    open_call.call.id = again;
+                    open_call.call.stamp = Stamp::default();
                     self.calls.insert(again, open_call);
                 }
                 return self.actions.push_back(Action::Send(again));
@@ -487,7 +489,8 @@ impl Ingress {
                 let Typed::Order(_, CartOp::OfPayer(user, _)) = &open_request.typed else {
                     unreachable!("only a payer asks")
                 };
-                let (request, shard) = (open_request.request.clone(), locator.user(user.as_str()));
+                let request = open_request.request.clone();
+                let shard = locator.user(user.as_str());
                 let order = CartRef { user: user.clone(), ..order };
                 self.ask(now, client, shard, CallKind::OfOrder { request, order, removed });
             }
@@ -505,7 +508,8 @@ impl Ingress {
                 if *left > 0 {
                     return;
                 }
-                let (n, incarnation) = (batch.load.n(), batch.incarnation);
+                let n = batch.load.n();
+                let incarnation = batch.incarnation;
                 open_request.phase = Phase::Loaded { n };
                 let kind = CallKind::Cluster(Command::Loaded(incarnation));
                 self.ask(now, client, Shard::CLUSTER, kind);

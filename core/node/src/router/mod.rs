@@ -57,11 +57,10 @@ pub struct RouterEnv<'a> {
 
 impl Router {
     pub fn new(config: &Config, now: Time) -> Self {
-        let (routes, ingress) = (Routes::new(config), Ingress::new(config.seed, config.timing));
         Self {
             config: config.clone(),
-            routes,
-            ingress,
+            routes: Routes::new(config),
+            ingress: Ingress::new(config.seed, config.timing),
             stamps: FxHashMap::default(),
             check_at: now,
             reads_settled: 0,
@@ -106,7 +105,8 @@ impl Router {
             return pod.out.reply(client, Outcome::Unavailable);
         };
         let request = Request { op, ..request };
-        let (typed, known) = (Typed::of(&request.op, request.key, self.config.shards), self.config.pods_max);
+        let typed = Typed::of(&request.op, request.key, self.config.shards);
+        let known = self.config.pods_max;
         if let Typed::Cluster(Command::Scale { scale, .. }) = typed
             && scale.pods > known
         {
@@ -133,7 +133,8 @@ impl Router {
         else {
             return;
         };
-        let (now, is_put_off) = (pod.now, matches!(response, Response::AskAgain(_) | Response::Stale));
+        let now = pod.now;
+        let is_put_off = matches!(response, Response::AskAgain(_) | Response::Stale);
         pod.out.mark(trace, if is_put_off { Stage::PutOffBy(from) } else { Stage::AnsweredBy(from) });
         self.stamps.insert(shard, (stamp, now));
         if let Response::AskAgain(leader) = response {
@@ -209,7 +210,9 @@ impl Router {
     /// Sends a call to the leader of its shard. Without a known leader the call waits, or goes to one replica after the other.
     fn send_call(&mut self, pod: &mut RouterEnv, id: CallId) {
         let Some(shard) = self.ingress.shard_of(id) else { return };
-        let (now, me, timing) = (pod.now, self.config.me, self.config.timing);
+        let now = pod.now;
+        let me = self.config.me;
+        let timing = self.config.timing;
         if self.reads_by_quorum(pod, id, shard) {
             return;
         }
@@ -220,7 +223,8 @@ impl Router {
         self.ingress.stamp(now, id, pod.shards.stamp(shard).or_else(last).unwrap_or_default());
         let (attempts, waited) = self.ingress.attempts(now, id);
         let guess = || self.routes.guess(shard, attempts, |peer| pod.out.is_up(peer));
-        let (mut to, is_here) = (self.routes.leader(shard), || pod.shards.group(shard).is_some());
+        let mut to = self.routes.leader(shard);
+        let is_here = || pod.shards.group(shard).is_some();
         // A connected leader is probably slow rather than unreachable, so wait longer for it.
         let patience =
             if to.is_some_and(|leader| pod.out.is_up(leader)) { PATIENCE_WITH_THE_SLOW } else { 1 };

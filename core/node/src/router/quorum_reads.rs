@@ -19,7 +19,9 @@ use kassa_protocols::paxos::{ReadState, Verdict, judge_among};
 impl Router {
     /// Starts or continues a quorum read for the call, if possible. Returns `false` if the call must go to the leader instead.
     pub(super) fn reads_by_quorum(&mut self, pod: &mut RouterEnv, id: CallId, shard: Shard) -> bool {
-        let (now, me, out) = (pod.now, self.config.me, &mut *pod.out);
+        let now = pod.now;
+        let me = self.config.me;
+        let out = &mut *pod.out;
         let protocol = if shard.module == Module::Stock { self.config.stock } else { self.config.payment };
         let open_call = self
             .ingress
@@ -47,7 +49,8 @@ impl Router {
         for &replica in replicas.iter().filter(|&&replica| replica == me || !awaits_own) {
             out.send_or_relay(replica, Message::Read { shard, id, op: op.clone() });
         }
-        let (until, answers) = (now + self.config.timing.read_patience, Vec::with_capacity(replicas.len()));
+        let until = now + self.config.timing.read_patience;
+        let answers = Vec::with_capacity(replicas.len());
         open_call.quorum_read = Some(QuorumRead { until, replicas, awaits_own, answers });
         true
     }
@@ -76,15 +79,14 @@ impl Router {
     /// Continues a read that has waited for this pod's `own` replica.
     fn ask_other_replicas(&mut self, pod: &mut RouterEnv, id: CallId, own: ReadState) {
         let Some(open_call) = self.ingress.calls.get_mut(&id) else { return };
-        let (CallKind::Op(operation), Some(quorum_read)) = (&open_call.call.kind, &mut open_call.quorum_read)
-        else {
-            return;
-        };
+        let CallKind::Op(operation) = &open_call.call.kind else { return };
+        let Some(quorum_read) = &mut open_call.quorum_read else { return };
         if !std::mem::take(&mut quorum_read.awaits_own) {
             return;
         }
         for &replica in quorum_read.replicas.iter().filter(|&&replica| replica != self.config.me) {
-            let (shard, op) = (open_call.call.shard, operation.request.op.clone());
+            let shard = open_call.call.shard;
+            let op = operation.request.op.clone();
             let question = if own.is_settled() {
                 Message::ReadPosition { id, op }
             } else {
@@ -95,10 +97,10 @@ impl Router {
     }
 
     fn gather(&mut self, pod: &mut RouterEnv, id: CallId, answer: ReplicaAnswer) {
-        let (now, from, Some(open_call)) = (pod.now, answer.from, self.ingress.calls.get_mut(&id)) else {
-            return;
-        };
+        let Some(open_call) = self.ingress.calls.get_mut(&id) else { return };
         let Some(QuorumRead { until, replicas, answers, .. }) = &mut open_call.quorum_read else { return };
+        let now = pod.now;
+        let from = answer.from;
         answers.retain(|earlier| earlier.from != from);
         answers.push(answer);
         let positions: Vec<_> = answers.iter().map(|answer| answer.position).collect();

@@ -104,8 +104,16 @@ impl<R> Coordinator<R> {
         stock_shards: u16,
         unfinished: &BTreeMap<TxnId, Vec<ShardNo>>,
     ) -> (Self, Vec<Step<R>>) {
-        let (txns, carts, open) = (TxnMap::new(shard, ballot), BTreeMap::new(), Open::new(stock_shards));
-        let mut this = Self { shard, ballot, stock_shards, next: 1, txns, carts, open, spare: Vec::new() };
+        let mut this = Self {
+            shard,
+            ballot,
+            stock_shards,
+            next: 1,
+            txns: TxnMap::new(shard, ballot),
+            carts: BTreeMap::new(),
+            open: Open::new(stock_shards),
+            spare: Vec::new(),
+        };
         let mut steps = Vec::new();
         for (&txn, shards) in unfinished {
             this.adopt(txn, shards, Phase::Confirming, Some(now));
@@ -127,7 +135,8 @@ impl<R> Coordinator<R> {
         for &shard in shards {
             self.open.insert(shard, txn);
             let leg = legs.add(shard);
-            (leg.sent, leg.touched) = (sent, true);
+            leg.sent = sent;
+            leg.touched = true;
         }
         self.txns.insert(txn, Box::new(Txn { phase, legs, checkout: None, deadline: None }));
     }
@@ -258,7 +267,8 @@ impl<R> Coordinator<R> {
         units: impl IntoIterator<Item = (ItemId, u64)>,
         phase: Phase,
     ) -> Vec<Step<R>> {
-        let (id, in_turn) = (self.next_txn(), matches!(phase, Phase::Reserving { in_turn: true, .. }));
+        let id = self.next_txn();
+        let in_turn = matches!(phase, Phase::Reserving { in_turn: true, .. });
         self.carts.extend(checkout.subject.cart().map(|cart| (cart.order.clone(), id)));
         let deadline = Some(checkout.deadline);
         let mut txn = Box::new(Txn { phase, legs: Legs::default(), checkout: Some(checkout), deadline });
@@ -339,7 +349,8 @@ impl<R> Coordinator<R> {
         if leg.granted.is_some() {
             return Vec::new();
         }
-        (leg.granted, leg.prices) = (Some(granted), prices);
+        leg.granted = Some(granted);
+        leg.prices = prices;
         if txn.legs.iter().all(|leg| leg.granted.is_some()) {
             return self.all_granted(now, id);
         }
@@ -351,10 +362,8 @@ impl<R> Coordinator<R> {
     /// releases its units and starts again.
     pub fn charge(&mut self, now: Time, id: TxnId, lines: Option<CheckoutLines>) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
-        let (Phase::Reserving { lines: Some(before), .. }, Some(checkout)) = (&txn.phase, &mut txn.checkout)
-        else {
-            return Vec::new();
-        };
+        let Phase::Reserving { lines: Some(before), .. } = &txn.phase else { return Vec::new() };
+        let Some(checkout) = &mut txn.checkout else { return Vec::new() };
         let Some(lines) = lines.filter(|lines| lines == before) else {
             return self.release(now, id, Then::Again);
         };
@@ -364,8 +373,7 @@ impl<R> Coordinator<R> {
             let stock_shard = stock_shard(&line.item.0, self.stock_shards);
             let granted = txn.legs.at(stock_shard).and_then(|leg| leg.granted(&line.item));
             let incarnation = granted.expect("all lines are granted").incarnation;
-            let (item, units, price) = (line.item, line.units, line.price);
-            ReceiptLine { item, incarnation, units, price, stock_shard }
+            ReceiptLine { item: line.item, incarnation, units: line.units, price: line.price, stock_shard }
         };
         let receipt = Box::new(Receipt {
             txn: id,
@@ -375,8 +383,8 @@ impl<R> Coordinator<R> {
             total: lines.total.unwrap_or(Money::MAX),
         });
         let order = checkout.subject.cart().expect("only a cart is read again").clone();
-        let (key, total) = (checkout.key, lines.total);
-        self.one_step(Step::Charge { charge: Charge { key, order, receipt, total }, reserved_in })
+        let charge = Charge { key: checkout.key, order, receipt, total: lines.total };
+        self.one_step(Step::Charge { charge, reserved_in })
     }
 
     /// Aborts a transaction and releases its reservations. Call this only if no charge was proposed, or if the charge
@@ -457,7 +465,10 @@ impl<R> Coordinator<R> {
         assert!(matches!(txn.phase, Phase::Charging), "only what was decided is charged");
         txn.phase = Phase::Confirming;
         let confirm = |leg: &mut Leg| {
-            (leg.units, leg.granted, leg.prices, leg.sent) = (Units::new(), None, Quotes::new(), Some(now));
+            leg.units = Units::new();
+            leg.granted = None;
+            leg.prices = Quotes::new();
+            leg.sent = Some(now);
             Step::Confirm { shard: leg.shard, txn: id }
         };
         self.spare.extend(txn.legs.iter_mut().map(confirm));
@@ -536,7 +547,8 @@ impl<R> Coordinator<R> {
     /// charging transaction is aborted only if `withdraw` can take the charge back. A release that is still
     /// unacknowledged at the next call is abandoned.
     pub fn expire(&mut self, now: Time, mut withdraw: impl FnMut(TxnId) -> bool) -> Vec<Step<R>> {
-        let (mut expired, mut abandoned) = (Vec::new(), Vec::new());
+        let mut expired = Vec::new();
+        let mut abandoned = Vec::new();
         for (id, txn) in self.txns.iter_mut().filter(|(_, txn)| txn.is_overdue(now)) {
             match txn.phase {
                 Phase::Reserving { .. } => expired.push(id),
@@ -561,6 +573,7 @@ impl<R> Coordinator<R> {
 
 fn reserve<R>(now: Time, txn: TxnId, leg: &mut Leg, wait: bool) -> Step<R> {
     leg.is_resent = leg.touched;
-    (leg.sent, leg.touched) = (Some(now), true);
+    leg.sent = Some(now);
+    leg.touched = true;
     Step::Reserve { shard: leg.shard, txn, units: leg.units.clone(), wait }
 }

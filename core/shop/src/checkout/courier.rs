@@ -76,7 +76,8 @@ impl<A> Courier<A> {
                 None => 0,
             };
             let is_acknowledged = |it: &&Delivery| Some(&it.number) <= self.marks.get(&shard);
-            let (mut deliveries, mut bytes) = (Vec::<Delivery>::new(), 0);
+            let mut deliveries: Vec<Delivery> = Vec::new();
+            let mut bytes = 0;
             for delivery in queue.iter().skip_while(is_acknowledged) {
                 // Deliveries that come from one decision share a number, and must go in one message. Stock skips
                 // numbers that it has applied, so it would drop the rest of them if they came in a later message.

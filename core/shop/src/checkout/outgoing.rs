@@ -86,7 +86,8 @@ impl Outgoing {
     pub fn lead(&mut self, now: Time, stock_shards: u16) {
         *self = Self::new(self.timing);
         self.behind = (0..stock_shards).map(|no| (ShardNo(no), Behind::default())).collect_tree();
-        (self.watermark_at, self.confirm_at) = (now, Some(now));
+        self.watermark_at = now;
+        self.confirm_at = Some(now);
     }
 
     #[inline]

@@ -78,7 +78,8 @@ impl<T> TxnMap<T> {
 
     /// All transactions, sorted by id.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (TxnId, &mut T)> {
-        let (shard, ballot) = (self.shard, self.ballot);
+        let shard = self.shard;
+        let ballot = self.ballot;
         let own = self.own.iter_mut().map(move |(n, txn)| (TxnId { shard, ballot, n: *n }, txn));
         self.inherited.iter_mut().map(|(&id, txn)| (id, txn)).chain(own)
     }

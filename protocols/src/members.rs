@@ -183,6 +183,7 @@ impl Members {
         if !self.is_joint() {
             return has_majority(self.old);
         }
+        // Some replicas may still count by the old members, or already by the new ones. This quorum intersects theirs.
         has_majority(self.old) && has_majority(self.new)
     }
 }

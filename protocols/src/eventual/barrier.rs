@@ -51,6 +51,7 @@ impl Replica {
     /// Resolves pending barriers in order, up to the first one that must still wait.
     pub(super) fn settle_barriers(&mut self) {
         let held = self.held_by_majority();
+        // A higher promise anywhere means that another owner may have acknowledged edits that this replica lacks.
         let newest = self.peers.values().map(|peer| peer.under).max().unwrap_or_default().max(self.promised);
         while let Some(&Barrier { ticket, seq, merged, ballot }) = self.barriers.front() {
             if ballot.is_some_and(|ballot| ballot < newest) {

@@ -233,6 +233,8 @@ impl Replica {
         }
     }
 
+    /// Begins a comparison with a peer whose journal no longer has the edits up to `seq`. Those edits are still in the
+    /// peer's sets.
     pub(super) fn on_behind(&mut self, now: Time, from: PodId, seq: u64) {
         let Some(peer) = self.peers.get(&from) else { return };
         if !peer.up || peer.received >= seq {
@@ -250,6 +252,8 @@ impl Replica {
         }
     }
 
+    /// Tells the requester which buckets differ and, unless it only probes, lists their entities. The answer waits for
+    /// the fsync, so a new owner relies only on a promise that survives a crash.
     pub(super) fn on_compare(
         &mut self,
         from: PodId,
@@ -282,6 +286,7 @@ impl Replica {
         self.out.send.push((from, Message::Compared(Compared { round, seq, owning, entities, more })));
     }
 
+    /// Decides from a peer's digests what to fetch: nothing yet, the entities that differ, or all sets.
     pub(super) fn on_compared(
         &mut self,
         now: Time,
@@ -354,6 +359,8 @@ impl Replica {
         self.peers.get_mut(&from)?.comparison.as_mut().filter(|comparison| comparison.round == round)
     }
 
+    /// Repeats an owner's request later. A peer with a lower promise will soon hear of the owner's ballot. A peer with
+    /// a higher promise will never accept that ballot, and is asked less often.
     pub(super) fn on_not_under(&mut self, now: Time, from: PodId, round: u64, theirs: Ballot) {
         let timing = self.config.timing;
         if let Some(comparison) = self.comparison(from, round) {
@@ -395,6 +402,7 @@ impl Replica {
         self.early().push((from, Message::Contents { round, sets: contents }));
     }
 
+    /// Merges fetched sets. A union never drops an item, so a set that is outdated by now cannot undo a newer edit.
     pub(super) fn on_contents(
         &mut self,
         now: Time,
@@ -445,20 +453,22 @@ impl Replica {
         peer.comparison = None;
         peer.compare_at = now + timing.compare;
         self.out.events.push(Event::Compared);
-        let mut news = false;
+        // Sets only grow, so this replica now has all that the peer had at its first answer. The peer's later edits may
+        // be missing from buckets that were compared early, so only that first position counts.
+        let mut has_advanced = false;
         if let Some((seq, _)) = first
             && self.advance(from, seq)
         {
             self.out.persist.push(Record::Compared { from: self.member_of(from), seq });
-            news = true;
+            has_advanced = true;
         }
         if let Some((_, Some(owning))) = first {
             self.caught_up = true;
-            news |= owning > self.has;
+            has_advanced |= owning > self.has;
             self.has = self.has.max(owning);
         }
         self.end_waits(now);
-        if news {
+        if has_advanced {
             self.acknowledge(from);
         }
         if ballot.is_some() && ballot == self.owning() {
@@ -487,6 +497,10 @@ impl Replica {
         }
     }
 
+    /// Completes a takeover once this replica has the sets of a quorum that has promised its ballot.
+    ///
+    /// That quorum intersects each quorum that has stored an earlier owner's edit, and its members' later
+    /// acknowledgements fence any such owner.
     pub(super) fn settle_takeover(&mut self) {
         let Owner::Taking(ballot) = self.owner else { return };
         let is_collected =

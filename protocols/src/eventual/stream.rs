@@ -69,6 +69,10 @@ impl Replica {
         self.edit(now, entity, items, sets)
     }
 
+    /// Merges the edits that follow `prev` in a peer's journal, up to `seq`.
+    ///
+    /// Merging is safe in any order, and any number of times. But the acknowledgement covers a whole prefix of the
+    /// journal, so it advances only if there is no gap.
     pub(super) fn on_update(
         &mut self,
         from: PodId,
@@ -98,6 +102,9 @@ impl Replica {
     }
 
     /// Tells a peer how much of its journal is held here.
+    ///
+    /// The message leaves after the fsync, and names the highest promised ballot. So an owner learns either that this
+    /// replica stored the edit before it promised a successor, or that the owner has been replaced.
     pub(super) fn acknowledge(&mut self, peer: PodId) {
         if let Some(state) = self.peers.get(&peer) {
             let ack = Message::Ack { seq: state.received, under: self.promised, has: self.has };
@@ -105,6 +112,10 @@ impl Replica {
         }
     }
 
+    /// Handles a peer's acknowledgement of this replica's journal up to `seq`.
+    ///
+    /// If the peer has promised a ballot above that of a pending edit, a new owner may have read the peer's sets before
+    /// the edit arrived. Such an edit is fenced before the acknowledgement can count towards its majority.
     pub(super) fn on_ack(
         &mut self,
         now: Time,
@@ -132,12 +143,14 @@ impl Replica {
                 !fenced(edit)
             });
         }
+        // Trimming is safe even if a new peer joins later: that peer is told to compare digests instead.
         let everywhere = self.peers.values().map(|peer| peer.acked).min().unwrap_or(newest);
         self.journal.trim(everywhere);
         self.stream(from, sets);
         self.settle();
     }
 
+    /// Handles this replica's message to itself, which shows that all earlier records are on disk.
     pub(super) fn on_stored(&mut self, seq: u64, merged: u64) {
         self.started = true;
         self.merged_stored = self.merged_stored.max(merged);

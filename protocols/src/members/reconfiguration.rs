@@ -55,6 +55,7 @@ impl Reconfiguration<'_> {
     }
 
     pub(crate) fn step(&self, members: &Members) -> Option<Members> {
+        // An older plan could bring back a member that has been told to delete its replica.
         if self.wanted.plan < members.plan {
             return None;
         }
@@ -163,8 +164,8 @@ impl Reconfiguration<'_> {
         (!will_hand_over).then_some(fallback)
     }
 
-    /// Adds or removes one member. A new member joins before an old one leaves, so that the shard can still survive a
-    /// failure.
+    /// Adds or removes one member, which is safe because majorities of two sets that differ by one member intersect. A
+    /// new member joins before an old one leaves, so that the shard can still survive a failure.
     ///
     /// While a member is unreachable, no member is added whose vote would be needed at once. Otherwise this could
     /// happen: p0 and p1 add p3 while p2 is down, p3 stops before it hears of that, and two of four members are no

@@ -63,7 +63,11 @@ impl Replica {
         true
     }
 
-    /// Handles phase 1. Non-members answer too, because the candidate may know a newer membership that includes them.
+    /// Handles phase 1: promises `ballot`, and shows the candidate this replica's log.
+    ///
+    /// After the promise, this replica votes in no lower ballot. So an older leader can choose nothing with this
+    /// replica's help that the candidate does not see. Non-members answer too, because the candidate may know a newer
+    /// membership that includes them.
     pub(super) fn on_prepare(&mut self, now: Time, from: PodId, ballot: Ballot, index: u64) {
         if from != ballot.pod() || !self.heed(from, ballot) {
             return;
@@ -76,6 +80,7 @@ impl Replica {
         // Restart the election timer, so that the candidate has time to finish.
         self.heard(now);
         let applied = self.log.applied();
+        // Chosen entries are left out. A candidate that lacks any fetches them before it leads.
         let first = index.max(applied + 1);
         let mut tail = Vec::new();
         let mut next = None;
@@ -94,6 +99,9 @@ impl Replica {
     }
 
     /// Follows the leader of `ballot`, if nothing higher is promised.
+    ///
+    /// This promises `ballot` even if its `Prepare` never arrived. A promise only restricts what a replica accepts, so
+    /// it is always safe to give.
     pub(super) fn follow(&mut self, now: Time, from: PodId, ballot: Ballot) -> bool {
         if from != ballot.pod() || from == self.config.me.pod || !self.heed(from, ballot) {
             return false;
@@ -113,6 +121,8 @@ impl Replica {
         if self.accepted == ballot { self.log.last() } else { self.log.applied() }
     }
 
+    /// Handles phase 2: stores the proposed entry, and votes for the log up to that entry. The vote leaves after the
+    /// fsync, so no crash takes back a vote that the leader has counted.
     pub(super) fn on_accept(&mut self, now: Time, from: PodId, ballot: Ballot, proposal: Proposal) {
         if !self.follow(now, from, ballot) {
             return;
@@ -141,6 +151,8 @@ impl Replica {
 
     /// Appends an entry of the already accepted ballot, and ignores a duplicate. Returns `false` if earlier entries are
     /// missing.
+    ///
+    /// A leader proposes only one entry for each index. So a duplicate equals the entry that the log already has.
     fn append(&mut self, ballot: Ballot, Proposal { index, committed, entry, .. }: Proposal) -> bool {
         let next = self.log.last() + 1;
         if index == next {
@@ -183,6 +195,9 @@ impl Replica {
     }
 
     /// Replaces all entries after the chosen prefix with `entries`, accepted in `ballot`.
+    ///
+    /// Dropping the old tail loses nothing. The leader of `ballot` has found, in phase 1, every entry that a lower
+    /// ballot has chosen or can still choose.
     pub(super) fn adopt(&mut self, ballot: Ballot, entries: Vec<Entry>) {
         debug_assert_eq!(ballot, self.promised, "a log is adopted only in the promised ballot");
         assert!(ballot > self.accepted, "the accepted ballot never falls");
@@ -191,6 +206,7 @@ impl Replica {
         self.out.persist.push(Record::Adopted { ballot, applied: self.log.applied(), entries });
     }
 
+    /// Learns the leader's commit index, and repeats this replica's vote, in case the last `Accepted` was lost.
     pub(super) fn on_heartbeat(&mut self, now: Time, from: PodId, ballot: Ballot, committed: u64) {
         if !self.follow(now, from, ballot) {
             return;
@@ -199,6 +215,8 @@ impl Replica {
         self.acknowledge(from, ballot);
     }
 
+    /// Votes for as much of the log of `ballot` as this replica has. A tail from an older ballot does not count, since
+    /// it may have other entries at the same indexes.
     pub(super) fn acknowledge(&mut self, from: PodId, ballot: Ballot) {
         let accepted = self.accepted_in(ballot);
         let applied = self.log.applied();

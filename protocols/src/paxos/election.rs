@@ -132,6 +132,8 @@ impl Replica {
         }
     }
 
+    /// Asks the voters whether they have lost the leader too. No ballot is raised yet, so a replica that is merely cut
+    /// off cannot depose a working leader when it returns.
     pub(super) fn pre_vote(&mut self, now: Time) {
         debug_assert!(self.is_member(), "only a member starts an election");
         if matches!(self.role, Role::Follower) && !self.suspect {
@@ -155,6 +157,8 @@ impl Replica {
         }
     }
 
+    /// Grants a pre-vote if this replica has lost the leader too. A grant promises nothing, so the answer need not wait
+    /// for the disk, and several replicas may get one.
     pub(super) fn on_pre_vote(&mut self, now: Time, from: PodId, ballot: Ballot, poll: u64, applied: u64) {
         self.see(ballot);
         let leads = matches!(self.role, Role::Leader(_));
@@ -176,6 +180,8 @@ impl Replica {
         self.out.send_early.push((from, Message::PreVoted(answer)));
     }
 
+    /// Counts an answer to the latest poll. Earlier answers do not count, since their senders may have found a leader
+    /// again.
     pub(super) fn on_pre_voted(&mut self, now: Time, from: PodId, answer: PreVoted) {
         let PreVoted { ballot, poll, granted, applied, leader } = answer;
         self.see(ballot);
@@ -212,6 +218,7 @@ impl Replica {
         if !self.is_member() {
             return;
         }
+        // A ballot names its member, so two candidates never have the same one.
         let ballot = self.promised.max(self.seen).next(self.config.me);
         self.promise(ballot);
         self.heard(now);
@@ -249,6 +256,8 @@ impl Replica {
         }
     }
 
+    /// Collects one chunk of a voter's answer to `Prepare`. The promise counts only once the last chunk has arrived.
+    /// Otherwise the newest log could look shorter than it is, and chosen entries at its end could be lost.
     pub(super) fn on_promise(&mut self, now: Time, from: PodId, ballot: Ballot, shown: Shown) {
         let gives_up_at = now + self.election_timeout(now);
         let Role::Candidate(candidate) = &mut self.role else { return };
@@ -295,6 +304,7 @@ impl Replica {
         let Role::Candidate(candidate) = &self.role else { return };
         let applied = self.log.applied();
         let promised = || candidate.parts.iter().filter(|part| part.applied.is_some());
+        // Promises leave out chosen entries, so the logs can be compared only once this replica has those.
         if let Some((ahead, voter)) = promised().map(|part| (part.applied, part.voter)).max()
             && ahead > Some(applied)
         {
@@ -345,6 +355,8 @@ impl Replica {
         }
     }
 
+    /// Repeats unanswered `Prepare` messages, or gives up a candidacy that makes no progress. Giving up is always safe,
+    /// since a candidate has proposed nothing.
     pub(super) fn tick_candidate(&mut self, now: Time) {
         let Role::Candidate(candidate) = &self.role else { return };
         if now >= candidate.gives_up_at {

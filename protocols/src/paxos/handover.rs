@@ -158,6 +158,8 @@ impl Replica {
         }
     }
 
+    /// Stops proposing, so that the successor can get the whole log. The leader still has its ballot, and goes on if
+    /// the successor does not catch up in time.
     pub(super) fn on_ready(&mut self, now: Time, from: PodId, ballot: Ballot) {
         let preferred = self.preferred.contains(&from) && ballot == self.promised;
         if let Role::Leader(leader) = &mut self.role
@@ -170,6 +172,8 @@ impl Replica {
         }
     }
 
+    /// Stands for election at the leader's request. Only the pre-vote is skipped, which the other voters would refuse,
+    /// since they have just heard the leader. Phase 1 runs as usual, so a handover is as safe as any election.
     pub(super) fn on_handover(&mut self, now: Time, from: PodId, ballot: Ballot, committed: u64) {
         if !self.follow(now, from, ballot) {
             return;

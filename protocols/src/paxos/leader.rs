@@ -55,6 +55,10 @@ impl Peer {
 impl Replica {
     /// Becomes leader after phase 1. Proposes the adopted `tail` followed by a new `Lead` entry, and persists both as
     /// one record.
+    ///
+    /// The adopted entries may or may not be chosen already, so they are proposed again unchanged. The leader serves
+    /// only once `Lead` is applied: until then, its state may lack entries that earlier leaders have reported to
+    /// clients.
     pub(super) fn begin_to_lead(&mut self, now: Time, tail: Vec<Entry>) {
         let applied = self.log.applied();
         debug_assert!(matches!(self.role, Role::Candidate(_)), "only a candidate becomes leader");
@@ -75,6 +79,7 @@ impl Replica {
         self.leader = Some(self.config.me.pod);
         self.committed = applied;
         for peer in &mut self.peers {
+            // Assuming these votes chooses nothing, since the entries up to `applied` are chosen already.
             peer.acked = applied;
             peer.sent = applied;
             peer.told = applied;
@@ -112,6 +117,9 @@ impl Replica {
     /// If `members` excludes this replica, or has a quorum that misses a quorum of the current members.
     pub fn change(&mut self, now: Time, members: Members) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
+        // Only the quorums of consecutive memberships are sure to intersect. So the previous change must be chosen
+        // first, and so must this leader's `Lead`, which rules out any change of an earlier leader that is not in this
+        // log.
         let changing = self.log.change_at().is_some();
         if changing || !leader.serving || leader.handover.is_under_way() {
             return false;
@@ -146,6 +154,9 @@ impl Replica {
     }
 
     /// Sends new entries to the peers in parallel with the local fsync. The leader's own vote follows that fsync.
+    ///
+    /// A crash may lose an entry here that the peers already have. That is safe, because a restarted replica never
+    /// proposes in its old ballot, and so cannot give that index another entry in the same ballot.
     fn send_proposals(&mut self, now: Time) {
         let Role::Leader(leader) = &self.role else { return };
         let ballot = self.promised;
@@ -205,6 +216,8 @@ impl Replica {
         }
     }
 
+    /// Counts a vote for the log up to `accepted`. Votes are cumulative, so a lost, repeated or late one does no harm.
+    /// A vote in another ballot is about another log, and is ignored.
     pub(super) fn on_accepted(
         &mut self,
         now: Time,
@@ -292,6 +305,8 @@ impl Replica {
         }
     }
 
+    /// Begins to serve requests. `Lead` follows every entry of the earlier leaders, so the state now reflects all that
+    /// they have chosen, and none of their other proposals can be chosen any more.
     fn serve(&mut self, now: Time) {
         let ballot = self.promised;
         let Role::Leader(leader) = &mut self.role else { return };

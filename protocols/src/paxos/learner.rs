@@ -91,6 +91,8 @@ impl Replica {
         }
     }
 
+    /// Sends a peer the chosen entries from `index` on, or asks the caller for a snapshot if they have been dropped.
+    /// Any replica may answer, whatever its ballot, because a chosen entry never changes.
     pub(super) fn on_catch_up(&mut self, now: Time, from: PodId, index: u64) {
         let ballot = self.promised;
         let applied = self.log.applied();
@@ -134,6 +136,8 @@ impl Replica {
         }
     }
 
+    /// Applies chosen entries from a peer. They need no vote and no check of a ballot. Only the entry that follows the
+    /// applied index is taken, so a repeated or late answer applies nothing twice and leaves no gap.
     pub(super) fn on_chosen(
         &mut self,
         now: Time,
@@ -159,6 +163,7 @@ impl Replica {
         if self.log.applied() == applied_before {
             return;
         }
+        // One of the entries may have been the `Lead` of a higher ballot.
         self.overtaken(now, promised_before);
         self.committed = self.committed.max(applied);
         self.catch_up_at = now;
@@ -245,6 +250,7 @@ impl Replica {
     fn take_position(&mut self, durable: Durable) {
         self.log.install(durable.applied, durable.members);
         self.time = durable.time;
+        // The snapshot stands for chosen entries, so its last `Lead` has the same effect as if it were applied here.
         self.led_by(durable.lead);
         self.committed = self.committed.max(durable.applied);
     }

@@ -113,6 +113,7 @@ impl Replica {
         let is_new = pod != self.config.me.pod && self.member_of(pod).disk < disk;
         if is_new {
             self.config.disks.insert(pod, disk);
+            // The new disk has neither the entries nor the promise of the lost one, so neither may count any more.
             self.peers.retain(|peer| peer.id != pod);
             self.forget_promise_of(pod);
         }

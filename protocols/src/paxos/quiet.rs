@@ -116,6 +116,8 @@ impl Replica {
         }
     }
 
+    /// Counts a follower's agreement to go quiet. The agreement is also a vote, and holds only if nothing has been
+    /// chosen since.
     pub(super) fn on_quieted(&mut self, now: Time, from: PodId, ballot: Ballot, applied: u64) {
         self.on_accepted(now, from, ballot, applied, applied);
         let is_current = ballot == self.promised && applied == self.committed;

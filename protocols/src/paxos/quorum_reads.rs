@@ -83,9 +83,13 @@ pub fn judge(answers: &[(Member, ReadState)]) -> Verdict {
 #[must_use]
 pub fn judge_among(answers: &[(Member, ReadState)], has_value: impl Fn(usize) -> bool) -> Verdict {
     let Some((_, newest)) = answers.iter().max_by_key(|(_, state)| state.log) else { return Verdict::Wait };
+    // This quorum intersects the quorum of each entry that was chosen before the read began. So the newest log has all
+    // those entries.
     if !newest.members.is_quorum(|member| answers.iter().any(|(by, _)| *by == member)) {
         return Verdict::Wait;
     }
+    // A value that holds up to `needs` misses no such entry that matters. It shows only applied entries, so every later
+    // read sees at least as much.
     let values = answers.iter().map(|(_, state)| state).enumerate().filter(|(index, _)| has_value(*index));
     let current = values.filter(|(_, state)| state.holds_until(newest) >= newest.needs);
     current.max_by_key(|(_, state)| state.applied).map_or(Verdict::Wait, |(index, _)| Verdict::Return(index))

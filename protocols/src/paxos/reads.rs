@@ -63,6 +63,10 @@ impl Replica {
         Some(ticket)
     }
 
+    /// Begins a round for the waiting reads, or repeats the newest round if it is unanswered.
+    ///
+    /// A read never joins a round that has begun. A voter may have confirmed that round and then promised a higher
+    /// ballot, whose leader has committed a write before the read arrived.
     pub(super) fn begin_reads(&mut self, now: Time) {
         let Role::Leader(leader) = &mut self.role else { return };
         let reads = &mut leader.reads;
@@ -84,6 +88,7 @@ impl Replica {
         self.pass_reads();
     }
 
+    /// Counts a confirmation. It also counts for all earlier rounds, since it was given after they began.
     pub(super) fn on_read_ok(&mut self, now: Time, from: PodId, ballot: Ballot, round: u64) {
         if !matches!(self.role, Role::Leader(_)) || ballot != self.promised {
             return;

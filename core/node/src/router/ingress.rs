@@ -86,6 +86,12 @@ pub(super) struct OpenCall {
     pub(super) quorum_read: Option<QuorumRead>,
 }
 
+impl OpenCall {
+    fn is_write_for_any_replica(&self) -> bool {
+        matches!(&self.call.kind, CallKind::Anywhere(operation) if !operation.request.op.is_read())
+    }
+}
+
 /// A quorum read in progress.
 pub(super) struct QuorumRead {
     pub(super) until: Time,
@@ -242,8 +248,8 @@ impl Ingress {
         let mut allows_quorum_read = allows_quorum_read(&open_request.typed);
         if open_request.phase == Phase::Price {
             request.op = open_request.typed.price_query().expect("only such a request has this phase");
-            (shard, allows_quorum_read) =
-                (fixed_shard(&Typed::of(&request.op, request.key, locator.shards)), true);
+            shard = fixed_shard(&Typed::of(&request.op, request.key, locator.shards));
+            allows_quorum_read = true;
         }
         let kind = CallKind::Op(Operation {
             request,
@@ -255,8 +261,8 @@ impl Ingress {
 
     /// Replies to a lookup, if all its calls are answered.
     fn finish_lookup(&mut self, client: ClientId) {
-        if let Some(Phase::Lookup(lookup)) =
-            self.requests.get_mut(&client).map(|open_request| &mut open_request.phase)
+        let Some(open_request) = self.requests.get_mut(&client) else { return };
+        if let Phase::Lookup(lookup) = &mut open_request.phase
             && let Some(answer) = lookup.take_answer()
         {
             self.reply(client, Outcome::Done(answer));
@@ -327,15 +333,16 @@ impl Ingress {
 
     /// Records that the local replica has accepted the call's cart edit. A time-out must then report an unknown outcome.
     pub fn edited(&mut self, id: CallId) {
-        if let Some(open_request) =
-            self.calls.get(&id).and_then(|open_call| self.requests.get_mut(&open_call.client))
-        {
-            open_request.sent_on = true;
-        }
+        let Some(open_call) = self.calls.get(&id) else { return };
+        let Some(open_request) = self.requests.get_mut(&open_call.client) else { return };
+        open_request.sent_on = true;
     }
 
     /// Lets any replica serve a cart's operation that has waited too long for a leader. Returns `false` if the call needs the
     /// leader.
+    ///
+    /// Edits merge in any order, so any replica can take one. But once the proxy may have asked another pod, only the
+    /// owner knows whether the edit was refused there.
     pub fn relax(&mut self, now: Time, id: CallId) -> bool {
         let Some(open_call) = self.calls.get_mut(&id) else { return false };
         let (CallKind::Op(operation) | CallKind::Anywhere(operation)) = &open_call.call.kind else {
@@ -407,6 +414,7 @@ impl Ingress {
                 }
                 return;
             }
+            // The proxy may have asked another pod by now. If the request was refused there, it must not succeed here.
             Response::Stale if !may_be_stamped(&self.requests, now, client) => {
                 return self.end(client, Outcome::Unknown);
             }
@@ -422,13 +430,11 @@ impl Ingress {
                 }
                 return self.actions.push_back(Action::Send(again));
             }
+            // A newer batch of test data has replaced the cart, which may now be in another shard.
             Response::Overwritten(_) => {
                 self.calls.remove(&id);
-                return match self
-                    .requests
-                    .get(&client)
-                    .and_then(|open_request| open_request.request.op.order()?.index())
-                {
+                let index = self.requests.get(&client).and_then(|it| it.request.op.order()?.index());
+                return match index {
                     Some(index) => self.find_batch(now, client, index),
                     None => self.end(client, Outcome::Unknown),
                 };
@@ -440,8 +446,7 @@ impl Ingress {
                 return;
             }
             // Retry instead of passing the refusal on, since another replica may have accepted an earlier copy of the edit.
-            Response::Outcome(Outcome::Refused(_)) if matches!(&open_call.call.kind, CallKind::Anywhere(operation) if !operation.request.op.is_read()) =>
-            {
+            Response::Outcome(Outcome::Refused(_)) if open_call.is_write_for_any_replica() => {
                 open_call.sent = None;
                 return;
             }

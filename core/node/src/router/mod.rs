@@ -172,6 +172,8 @@ impl Router {
     }
 
     /// Repeats the calls that `peer` has not answered.
+    ///
+    /// The peer may have carried them out already. A repeat has the same idempotency key, so it takes effect only once.
     pub fn repeat_calls_to(&mut self, pod: &mut RouterEnv, peer: PodId) {
         let lost = self.ingress.due(pod.now, Span(u64::MAX), &|_, to| to == Some(peer));
         lost.into_iter().for_each(|id| self.send_call(pod, id));
@@ -208,6 +210,8 @@ impl Router {
     }
 
     /// Sends a call to the leader of its shard. Without a known leader the call waits, or goes to one replica after the other.
+    ///
+    /// A wrong guess costs only time: a pod that may not serve the call answers `AskAgain`.
     fn send_call(&mut self, pod: &mut RouterEnv, id: CallId) {
         let Some(shard) = self.ingress.shard_of(id) else { return };
         let now = pod.now;

@@ -23,12 +23,10 @@ impl Router {
         let me = self.config.me;
         let out = &mut *pod.out;
         let protocol = if shard.module == Module::Stock { self.config.stock } else { self.config.payment };
-        let open_call = self
-            .ingress
-            .calls
-            .get_mut(&id)
-            .filter(|open_call| open_call.allows_quorum_read && protocol == Protocol::Quorum);
-        let Some(open_call) = open_call else { return false };
+        let Some(open_call) = self.ingress.calls.get_mut(&id) else { return false };
+        if !open_call.allows_quorum_read || protocol != Protocol::Quorum {
+            return false;
+        }
         let CallKind::Op(operation) = &open_call.call.kind else { return false };
         if let Some(quorum_read) = &open_call.quorum_read
             && (now < quorum_read.until
@@ -36,6 +34,7 @@ impl Router {
         {
             return now < quorum_read.until;
         }
+        // This list may be outdated, which is safe: the verdict counts the members that the newest log names.
         let all = self.routes.replicas(shard);
         let replicas: Vec<PodId> = all.iter().copied().filter(|&pod| out.is_up(pod)).collect();
         if replicas.len() <= all.len() / 2 {
@@ -96,6 +95,10 @@ impl Router {
         }
     }
 
+    /// Adds a replica's answer, and ends the read if the answers prove a current value.
+    ///
+    /// An answer to an earlier attempt of this call counts too, since every attempt began after the client's request
+    /// arrived. Answers to other calls never count: they may be older than a write that the client has seen.
     fn gather(&mut self, pod: &mut RouterEnv, id: CallId, answer: ReplicaAnswer) {
         let Some(open_call) = self.ingress.calls.get_mut(&id) else { return };
         let Some(QuorumRead { until, replicas, answers, .. }) = &mut open_call.quorum_read else { return };
@@ -115,6 +118,7 @@ impl Router {
             Verdict::Wait => {
                 let all_have_answered = answers.len() == replicas.len();
                 if all_have_answered && now < *until && self.routes.leader(open_call.call.shard).is_some() {
+                    // All replicas have answered without proving a value, so the leader is asked at once.
                     *until = now;
                     self.send_call(pod, id);
                 }

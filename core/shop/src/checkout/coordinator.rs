@@ -96,6 +96,9 @@ pub struct Coordinator<R> {
 impl<R> Coordinator<R> {
     /// Creates the coordinator of a new leader, which has applied the first log entry of its `ballot`. The returned
     /// steps confirm to stock the charges that earlier leaders made, and that stock may not have heard of.
+    ///
+    /// In the reserving commit, no other transaction of an earlier leader can be charged any more. All their ids are
+    /// below this leader's, so its watermarks release their units.
     #[must_use]
     pub fn new(
         now: Time,
@@ -206,7 +209,8 @@ impl<R> Coordinator<R> {
         TxnId { shard: self.shard, ballot: self.ballot, n: self.next }
     }
 
-    /// Allocates the next transaction id.
+    /// Allocates the next transaction id. Ids only rise, so no watermark that was sent has passed the new one, and a late
+    /// message about an earlier attempt is never taken for one about this attempt.
     pub fn next_txn(&mut self) -> TxnId {
         let txn = self.upcoming();
         self.next += 1;
@@ -278,6 +282,7 @@ impl<R> Coordinator<R> {
         let mut steps = take(&mut self.spare);
         for (i, leg) in txn.legs.iter_mut().enumerate() {
             debug_assert!(leg.units.is_sorted_by(|a, b| a.0 < b.0), "a leg has each item once, in order");
+            // From before the first `Reserve`, the shard's watermark must not pass this transaction.
             self.open.insert(leg.shard, id);
             if !in_turn || i == 0 {
                 steps.push(reserve(now, id, leg, in_turn));
@@ -354,12 +359,16 @@ impl<R> Coordinator<R> {
         if txn.legs.iter().all(|leg| leg.granted.is_some()) {
             return self.all_granted(now, id);
         }
+        // All coordinators that wait take the shards in the same order, so they cannot deadlock.
         let next = txn.legs.iter_mut().find(|leg| in_turn && !leg.touched);
         next.map_or_else(Vec::new, |leg| vec![reserve(now, id, leg, true)])
     }
 
     /// Charges a cart whose units are all reserved. `lines` are freshly read. If they have changed, the checkout
     /// releases its units and starts again.
+    ///
+    /// Reading the cart again ensures that the customer pays for exactly the reserved units, and that the charge covers
+    /// every edit that the owner has acknowledged.
     pub fn charge(&mut self, now: Time, id: TxnId, lines: Option<CheckoutLines>) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
         let Phase::Reserving { lines: Some(before), .. } = &txn.phase else { return Vec::new() };
@@ -388,7 +397,8 @@ impl<R> Coordinator<R> {
     }
 
     /// Aborts a transaction and releases its reservations. Call this only if no charge was proposed, or if the charge
-    /// was refused.
+    /// was refused. Otherwise the charge could still be chosen, even under a later leader, and the customer would have
+    /// paid for units that are on sale again.
     pub fn release(&mut self, now: Time, id: TxnId, then: Then) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
         match txn.phase {
@@ -413,6 +423,8 @@ impl<R> Coordinator<R> {
 
     /// Ends an aborted transaction once all stock shards have acknowledged its release, and returns the next step for
     /// its client.
+    ///
+    /// Only now is it true that the attempt has changed nothing. So neither a refusal nor a new attempt comes earlier.
     fn released(&mut self, now: Time, id: TxnId) -> Option<Step<R>> {
         self.txns.get(&id).filter(|txn| txn.legs.is_empty())?;
         let checkout = self.take_checkout(id);
@@ -449,14 +461,18 @@ impl<R> Coordinator<R> {
             Phase::Confirming => {
                 txn.legs.at(shard)?.sent.take()?;
                 self.open.remove(shard, id);
-                let all = txn.legs.iter().all(|leg| leg.sent.is_none());
-                all.then_some(Step::Finished(id))
+                let is_confirmed = txn.legs.iter().all(|leg| leg.sent.is_none());
+                // After `Finished`, a new leader would not confirm this charge, and its watermark would free the units.
+                is_confirmed.then_some(Step::Finished(id))
             }
             Phase::Reserving { .. } | Phase::Charging => None,
         }
     }
 
-    /// The charge of `id` is applied: confirm at every stock shard.
+    /// Confirms the reservations at every stock shard, once the charge of `id` is applied.
+    ///
+    /// The client need not wait for that. The charge is in the log, so any later leader confirms it too, and no
+    /// watermark frees the units meanwhile.
     pub fn charged(&mut self, now: Time, id: TxnId) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
         if matches!(txn.phase, Phase::Confirming) {
@@ -520,6 +536,9 @@ impl<R> Coordinator<R> {
 
     /// Resends the unanswered messages to the stock shard `to`, or to every shard if `to` is `None`. Only messages
     /// older than [`RESEND_AFTER`] are resent, unless `all` is set, as after a change of leader or a reconnect.
+    ///
+    /// Stock keeps one reservation for each transaction. So a repeated `Reserve` takes no more units, and a repeated
+    /// confirmation sells no more.
     pub fn resend(&mut self, now: Time, to: Option<ShardNo>, all: bool) -> Vec<Step<R>> {
         let mut steps = Vec::new();
         for (id, txn) in self.txns.iter_mut() {

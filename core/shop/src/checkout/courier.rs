@@ -139,6 +139,7 @@ impl<A> Courier<A> {
         if self.marks.get(&shard) >= Some(&mark) {
             return None;
         }
+        // A mark covers all earlier deliveries too, because each message begins with the oldest unacknowledged one.
         self.marks.insert(shard, mark);
         // Make the next message due at once, even if the acknowledgement is for an older message than the one in
         // flight. Stock may have dropped the one in flight, since it handles only one message at a time.

@@ -97,6 +97,8 @@ impl Outgoing {
     pub fn release(&mut self, shard: ShardNo, txn: TxnId) {
         self.releases.push((shard, txn));
     }
+    /// Queues a confirmation for the next batch. The delay is safe, because the watermark stays at or below the
+    /// transaction until stock has acknowledged.
     #[inline]
     pub fn confirm(&mut self, now: Time, shard: ShardNo, txn: TxnId) {
         self.confirms.push((shard, txn));

@@ -123,6 +123,9 @@ impl Participant {
 
     /// The reservations whose outcome stock should now ask payment for. `held` lists all unconfirmed reservations, each
     /// with whether a request waits for one of its items.
+    ///
+    /// Stock never gives a reservation up just because it is old. Only payment knows whether the transaction was
+    /// charged.
     pub fn doubts(&mut self, now: Time, held: impl Iterator<Item = (TxnId, bool)>) -> Vec<TxnId> {
         let known = std::mem::replace(&mut self.held, Vec::with_capacity(held.size_hint().0));
         let mut doubts = Vec::new();

@@ -14,8 +14,11 @@
 //!   `send_early`, such as proposals, may be sent during the fsync.
 //! - The caller handles `events` in order, in the same step.
 //!
-//! Time is a parameter ([`time::Time`]), and decides only when to ask, retry, suspect or expire. Safety invariants are
-//! asserted in production too. A refusal is an ordinary outcome, and never an error.
+//! Time is a parameter ([`time::Time`]), and decides only when to ask, retry, suspect or expire. A refusal is an
+//! ordinary outcome, and never an error.
+//!
+//! The main safety invariants are asserted in production too. What else a step relies on is a `debug_assert!`, which
+//! the simulator and the model checker run. In production, a wrong assertion could stop every replica at each restart.
 //!
 //! A machine can be cloned, and its hash covers all state that affects its behaviour, except [`patience`]. This lets
 //! the model checker in `tests/sim/models` explore every execution.

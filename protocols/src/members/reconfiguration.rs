@@ -50,8 +50,23 @@ impl Reconfiguration<'_> {
     #[must_use]
     pub fn next(&self, members: &Members) -> Option<Members> {
         let next = self.step(members)?;
+        self.check_change(members, &next);
         // Keep an unwanted member while the wanted ones lack a quorum, as they may after the loss of a zone.
         next.is_quorum(|member| self.is_present(member)).then_some(next)
+    }
+
+    /// Asserts the rules that every change must keep, however it was chosen.
+    fn check_change(&self, members: &Members, next: &Members) {
+        debug_assert!(next.quorums_intersect(members), "quorums before and after intersect");
+        debug_assert!(
+            next.contains(self.leader) || !members.contains(self.leader),
+            "the leader stays a member"
+        );
+        debug_assert!(next.plan >= members.plan, "members never return to an older plan");
+        debug_assert!(
+            !members.is_joint() || next.have_same(&members.old_half()) || next.have_same(&members.new_half()),
+            "a joint membership is followed by one of its halves"
+        );
     }
 
     pub(crate) fn step(&self, members: &Members) -> Option<Members> {

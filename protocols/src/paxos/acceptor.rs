@@ -154,6 +154,8 @@ impl Replica {
     ///
     /// A leader proposes only one entry for each index. So a duplicate equals the entry that the log already has.
     fn append(&mut self, ballot: Ballot, Proposal { index, committed, entry, .. }: Proposal) -> bool {
+        debug_assert_eq!(ballot, self.promised, "an entry is accepted only in the promised ballot");
+        debug_assert_eq!(ballot, self.accepted, "a log has the entries of one leader");
         let next = self.log.last() + 1;
         if index == next {
             self.log.append(entry.clone());
@@ -187,10 +189,12 @@ impl Replica {
             self.arriving = Some(arriving);
             return true;
         }
+        debug_assert!(arriving.first <= applied + 1, "the new log continues the chosen prefix without a gap");
         // Skip buffered entries that have been applied in the meantime.
         let known = usize::try_from(applied + 1 - arriving.first).unwrap_or(usize::MAX);
         let entries: Vec<Entry> = arriving.entries.into_iter().skip(known).collect();
         self.adopt(ballot, entries);
+        debug_assert!(self.log.last() >= lead, "an adopted log reaches its leader's Lead");
         true
     }
 
@@ -218,6 +222,7 @@ impl Replica {
     /// Votes for as much of the log of `ballot` as this replica has. A tail from an older ballot does not count, since
     /// it may have other entries at the same indexes.
     pub(super) fn acknowledge(&mut self, from: PodId, ballot: Ballot) {
+        debug_assert_eq!(ballot, self.promised, "a replica votes only in the promised ballot");
         let accepted = self.accepted_in(ballot);
         let applied = self.log.applied();
         self.out.send.push((from, Message::Accepted { ballot, accepted, applied }));

@@ -136,6 +136,7 @@ impl Replica {
         let ballot = self.promised;
         let Role::Leader(leader) = &mut self.role else { unreachable!("only a leader proposes") };
         debug_assert!(leader.serving, "a leader proposes only once it serves");
+        debug_assert!(leader.last == self.log.last(), "a leader's log ends with its last proposal");
         let time = leader.clock.stamp(now);
         let index = leader.last + 1;
         leader.last = index;
@@ -279,6 +280,7 @@ impl Replica {
     /// replaced when the write quorum is all members.
     fn commit(&mut self, now: Time) {
         let Role::Leader(leader) = &self.role else { return };
+        debug_assert_eq!(self.accepted, self.promised, "the votes are for this leader's own log");
         let lead_at = leader.lead_at;
         let held = |member| self.of_voter(member, leader.own, |peer| peer.acked);
         let members = self.log.members();
@@ -288,6 +290,10 @@ impl Replica {
                 chosen = at;
             }
         }
+        debug_assert!(
+            (self.committed..=leader.last).contains(&chosen),
+            "the commit index rises, within the log"
+        );
         self.committed = chosen;
         while self.log.applied() < self.committed
             && let Some(entry) = self.log.choose_accepted()

@@ -54,6 +54,10 @@ impl Replica {
     /// Applies entries up to `committed`, the commit index of the leader of `ballot`. Entries accepted in another
     /// ballot may differ from that leader's, so the chosen ones are fetched instead.
     pub(super) fn learn(&mut self, now: Time, from: PodId, ballot: Ballot, committed: u64) {
+        debug_assert_eq!(
+            ballot, self.promised,
+            "a replica takes a commit index only from the leader that it follows"
+        );
         self.told = ballot;
         self.committed = self.committed.max(committed);
         while self.accepted == ballot

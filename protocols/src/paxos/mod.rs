@@ -306,6 +306,8 @@ impl Replica {
         if members != *self.log.members() {
             self.follow_members(now);
         }
+        debug_assert!(self.promised >= self.accepted, "a replica has promised the ballot of its log");
+        debug_assert!(self.log.applied() <= self.committed, "only chosen entries are applied");
     }
 
     /// Runs the timers. Call this when [`Self::next_wakeup`] is due, after handling the pending inputs.

@@ -102,6 +102,11 @@ impl Replica {
     /// Invariant: a ticket passes only when a quorum has confirmed the ballot in a round that began after the ticket was
     /// given out. The leader itself counts, since it would have stepped down after a higher promise.
     fn pass_reads(&mut self) {
+        debug_assert_eq!(
+            self.log.applied(),
+            self.committed,
+            "a leader has applied all that it has committed"
+        );
         let round_of = |member| self.of_voter(member, u64::MAX, |peer| peer.read);
         let confirmed = self.log.members().reached(0, 0, round_of);
         let Role::Leader(leader) = &mut self.role else { return };

@@ -51,6 +51,7 @@ impl Lookup {
 
     /// Takes the answer of one call to `shard`.
     pub fn add(&mut self, shard: Shard, answer: Answer) {
+        debug_assert!(self.unanswered > 0, "each call is answered once");
         self.unanswered -= 1;
         for account in accounts_in(answer) {
             let is_its_place = |&at: &usize| {

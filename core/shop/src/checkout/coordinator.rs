@@ -272,6 +272,7 @@ impl<R> Coordinator<R> {
         phase: Phase,
     ) -> Vec<Step<R>> {
         let id = self.next_txn();
+        debug_assert!(self.txns.get(&id).is_none(), "each attempt has an id of its own");
         let in_turn = matches!(phase, Phase::Reserving { in_turn: true, .. });
         self.carts.extend(checkout.subject.cart().map(|cart| (cart.order.clone(), id)));
         let deadline = Some(checkout.deadline);
@@ -461,6 +462,10 @@ impl<R> Coordinator<R> {
             Phase::Confirming => {
                 txn.legs.at(shard)?.sent.take()?;
                 self.open.remove(shard, id);
+                debug_assert!(
+                    txn.legs.iter().all(|leg| leg.sent.is_none() || self.open.protects(leg.shard, id)),
+                    "a watermark passes a charge only after that shard has confirmed it"
+                );
                 let is_confirmed = txn.legs.iter().all(|leg| leg.sent.is_none());
                 // After `Finished`, a new leader would not confirm this charge, and its watermark would free the units.
                 is_confirmed.then_some(Step::Finished(id))
@@ -479,6 +484,10 @@ impl<R> Coordinator<R> {
             return Vec::new();
         }
         assert!(matches!(txn.phase, Phase::Charging), "only what was decided is charged");
+        debug_assert!(
+            txn.legs.iter().all(|leg| self.open.protects(leg.shard, id)),
+            "no watermark has freed the units of a charge"
+        );
         txn.phase = Phase::Confirming;
         let confirm = |leg: &mut Leg| {
             leg.units = Units::new();
@@ -528,6 +537,10 @@ impl<R> Coordinator<R> {
     fn abandon(&mut self, id: TxnId) -> Vec<Step<R>> {
         let checkout = self.take_checkout(id);
         let Some(txn) = self.forget(id) else { return Vec::new() };
+        debug_assert!(
+            matches!(txn.phase, Phase::Releasing(_)),
+            "a watermark frees only the units of an aborted transaction"
+        );
         let watermarks = txn.legs.iter().map(|leg| Step::Watermark(leg.shard));
         watermarks
             .chain(checkout.map(|checkout| Step::Respond { checkout, outcome: Outcome::Unknown }))

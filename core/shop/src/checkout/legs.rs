@@ -104,6 +104,11 @@ impl Open {
         self.0.get(usize::from(shard.0))?.front().copied()
     }
 
+    /// Whether the shard's watermark has not passed `txn`.
+    pub fn protects(&self, shard: ShardNo, txn: TxnId) -> bool {
+        self.lowest(shard).is_some_and(|lowest| lowest <= txn)
+    }
+
     pub fn insert(&mut self, shard: ShardNo, txn: TxnId) {
         let open = &mut self.0[usize::from(shard.0)];
         if open.back() < Some(&txn) {

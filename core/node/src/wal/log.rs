@@ -75,7 +75,7 @@ pub enum LogError {
         if *found > LOG_VERSION { ", a newer release" } else { "" }
     )]
     Version { position: u64, found: u8 },
-    #[error("log record {position} does not decode: refill this pod under a new disk id")]
+    #[error("log record {position} does not decode")]
     Undecodable { position: u64 },
 }
 

@@ -29,15 +29,25 @@ export const failingCaptures = new Map<string, "expired" | "declined">();
 
 /** Each webhook is delivered once for each delay of its fate, in ms. Later webhooks overtake a late one. */
 const FATES = Object.entries({ prompt: [0], lost: [], doubled: [0, 0], late: [5000], "doubled and late": [700, 3000] });
-const DISPUTE_LISTS_PER_KILL = 500;
 const deliveries: Promise<unknown>[] = [];
 const turns = new Map<string, number>();
+let disputeListsUntilKill = 500;
 let isCalm = false;
 let restarting: Promise<void> | undefined;
 
 function nextTurn(kind: string): number {
   turns.set(kind, (turns.get(kind) ?? 0) + 1);
   return turns.get(kind)!;
+}
+
+/**
+ * A restarted worker lists disputes again, for its matters and for all work since its last save. With a fixed number of lists
+ * between kills, that work could cause the next kill, for ever. So the number grows.
+ */
+function isDisputeKillDue(): boolean {
+  if (--disputeListsUntilKill > 0) return false;
+  disputeListsUntilKill = 500 + 200 * nextTurn("dispute kill");
+  return true;
 }
 
 /** A program that settles payments, and reaches the stand-in through a proxy of its own. */
@@ -95,8 +105,7 @@ async function disturbWebhook({ forward }: Intercepted): Promise<Response> {
 
 async function disturbRequest(victim: AnyVictim, { method, path, forward }: Intercepted): Promise<Response> {
   if (victim.isDead) throw new Error("the program is dead");
-  if (path.startsWith("/v1/disputes?payment") && nextTurn("disputes") % DISPUTE_LISTS_PER_KILL === 0)
-    kill(victim, "while it looks for disputes");
+  if (path.startsWith("/v1/disputes?payment") && isDisputeKillDue()) kill(victim, "while it looks for disputes");
   if (method === "GET") return forward(standIn.env.STRIPE_URL);
   const kind = path.match(/\/(capture|cancel|refunds)$/)?.[1] ?? "block";
   const turn = nextTurn(kind);

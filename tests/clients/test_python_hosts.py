@@ -1,8 +1,7 @@
-"""What a host does to the Python client: forks, threads, signals, cancelled tasks, and several event loops."""
+"""What a host does to the Python client: threads, signals, cancelled tasks, and several event loops."""
 
 import asyncio
 import gc
-import os
 import pickle
 import signal
 import threading
@@ -20,42 +19,6 @@ from kassa_client import AsyncKassa, BulkInterrupted, Kassa, OutcomeUnknown
 PURCHASE = {"lines": [{"sku": "fee", "quantity": 1, "unit_price": "1", "stock": False}], "payment": "external"}
 
 with_each_client = pytest.mark.parametrize("is_callers", [False, True], ids=["own connections", "http_client"])
-forks_among_threads = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-
-
-def run_in_fork(function):
-    if (child := os.fork()) == 0:
-        code = 1
-        try:
-            function()
-            code = 0
-        finally:
-            os._exit(code)
-    assert os.waitpid(child, 0)[1] == 0
-
-
-@forks_among_threads
-@with_each_client
-def test_a_fork_has_its_own_connection_and_leaves_that_of_its_parent(stub, is_callers):
-    with Kassa(stub.url, retry_seconds=0, http_client=httpx.Client() if is_callers else None) as kassa:
-        kassa.get_item("before")
-        run_in_fork(lambda: (kassa.get_item("child"), kassa.get_item("child"), kassa.close()))
-        kassa.get_item("after")
-    assert [it.connection for it in stub.seen] == [1, 2, 2, 1]
-
-
-@forks_among_threads
-@pytest.mark.parametrize("merge", [False, True])
-def test_a_fork_leaves_the_connection_of_an_open_event_loop(stub, merge):
-    kassa = AsyncKassa(stub.url, retry_seconds=0, **({"merge": True} if merge else {}))
-
-    async def main():
-        await kassa.get_item("before")
-        await asyncio.to_thread(run_in_fork, lambda: asyncio.run(kassa.get_item("child")))
-        await kassa.get_item("after")
-
-    asyncio.run(main())
-    assert [it.connection for it in stub.seen] == [1, 2, 1]
 
 
 def test_a_client_can_be_pickled_for_a_spawned_process(stub):

@@ -11,6 +11,7 @@ import httpx
 
 from ._call import Call
 from ._connections import CLOSED, BasePool, IdleConnections
+from ._forks import detach, detach_inherited_streams, record_own_stream
 
 # httpx's default.
 CONNECTIONS_MAX = 100
@@ -42,6 +43,7 @@ class LoopConnections:
     async def current(cls, by_host: dict[Host, "LoopConnections"], limit: int) -> "LoopConnections":
         connections = by_host.get(current_host())
         if not connections:
+            detach_inherited_streams()
             # A loop that is closed by hand leaves its sockets to the garbage collector, or to the caller's client.
             for (process, loop), other in list(by_host.items()):
                 if isinstance(loop, asyncio.AbstractEventLoop) and loop.is_closed() and not other.has_open_streams():
@@ -94,10 +96,11 @@ class AsyncPool(BasePool):
             await connections.lifetime.aclose()
 
     async def _send_on(self, idle: IdleConnections[httpx.AsyncClient], call: Call) -> httpx.Response:
-        http = idle.take() or httpx.AsyncClient(**self._http_options)
+        http = idle.take() or httpx.AsyncClient(**self._http_options())
         is_reusable = False
         try:
             response = await http.send(call.build_request(http))
+            record_own_stream(response)
             is_reusable = not call.is_crossed(response)
             return response
         finally:
@@ -141,8 +144,13 @@ class CallersAsyncClient:
         return response
 
     async def aclose(self) -> None:
+        by_host = _by_client.get(self._http, {})
+        for (process, _), other in list(by_host.items()):
+            if process != os.getpid():
+                for stream in list(other.streams):
+                    detach(stream)
         await self._http.aclose()
-        if connections := _by_client.get(self._http, {}).get(current_host()):
+        if connections := by_host.get(current_host()):
             await connections.lifetime.aclose()
 
     async def _send_in_task_group(self, request: httpx.Request) -> httpx.Response:

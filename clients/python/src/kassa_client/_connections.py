@@ -6,14 +6,14 @@ import time
 from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from functools import cached_property
 from http.cookiejar import CookieJar
 from typing import Any, Generic, TypeVar
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakKeyDictionary
 
 import httpx
 
 from ._call import Call
+from ._forks import CallersStreams, detach_inherited_streams, record_own_stream
 
 CLOSED = "the client is closed"
 # Enough for a server's usual threads. A burst must leave most of the 256 files that a process on macOS may open.
@@ -23,8 +23,7 @@ IDLE_SECONDS_MAX = 5
 
 Http = TypeVar("Http", httpx.Client, httpx.AsyncClient)
 
-# httpcore's streams that calls have used, by the caller's httpx client and by process id.
-_streams: WeakKeyDictionary[httpx.Client, dict[int, WeakSet[Any]]] = WeakKeyDictionary()
+_streams_by_client: WeakKeyDictionary[httpx.Client, CallersStreams] = WeakKeyDictionary()
 
 
 class IdleConnections(Generic[Http]):
@@ -62,16 +61,21 @@ class BasePool:
     def __init__(self, urls: Sequence[str]) -> None:
         self._urls = urls
         self._is_closed = False
+        self._options_of_process: tuple[int, dict[str, Any]] | None = None
 
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self._urls,)
 
-    @cached_property
     def _http_options(self) -> dict[str, Any]:
+        """Each process makes its own, since a cookie jar and a TLS context have locks that a fork may leave held."""
+        if self._options_of_process and self._options_of_process[0] == os.getpid():
+            return self._options_of_process[1]
         # Loading the public certificates takes longer than many calls do.
         has_tls = any(url.startswith("https:") for url in self._urls)
         tls = httpx.create_ssl_context() if has_tls else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        return {"verify": tls, "cookies": CookieJar(), "limits": httpx.Limits(max_connections=1)}
+        options = {"verify": tls, "cookies": CookieJar(), "limits": httpx.Limits(max_connections=1)}
+        self._options_of_process = os.getpid(), options
+        return options
 
 
 class Pool(BasePool):
@@ -85,10 +89,11 @@ class Pool(BasePool):
         if self._is_closed:
             raise RuntimeError(CLOSED)
         idle = self._idle_by_process.get(os.getpid()) or self._enter_process()
-        http = idle.take() or httpx.Client(**self._http_options)
+        http = idle.take() or httpx.Client(**self._http_options())
         is_reusable = False
         try:
             response = http.send(call.build_request(http))
+            record_own_stream(response)
             # After a crossed answer, this request's own answer may still come on the connection.
             is_reusable = not call.is_crossed(response)
             return response
@@ -102,18 +107,15 @@ class Pool(BasePool):
 
     def close(self) -> None:
         self._is_closed = True
-        self._close_idle(os.getpid())
-
-    def _enter_process(self) -> IdleConnections[httpx.Client]:
-        for parent in set(self._idle_by_process) - {os.getpid()}:
-            # This closes only the child's descriptors.
-            self._close_idle(parent)
-        return self._idle_by_process.setdefault(os.getpid(), IdleConnections(IDLE_CONNECTIONS_MAX))
-
-    def _close_idle(self, process: int) -> None:
-        if idle := self._idle_by_process.pop(process, None):
+        if idle := self._idle_by_process.pop(os.getpid(), None):
             while http := idle.take():
                 http.close()
+
+    def _enter_process(self) -> IdleConnections[httpx.Client]:
+        detach_inherited_streams()
+        for parent in set(self._idle_by_process) - {os.getpid()}:
+            self._idle_by_process.pop(parent, None)
+        return self._idle_by_process.setdefault(os.getpid(), IdleConnections(IDLE_CONNECTIONS_MAX))
 
 
 class CallersClient:
@@ -123,16 +125,13 @@ class CallersClient:
         self._http = http
 
     def send(self, call: Call) -> httpx.Response:
-        by_process, process = _streams.setdefault(self._http, {}), os.getpid()
-        for parent in set(by_process) - {process}:
-            # This closes only the child's descriptors. httpx finds them closed, and connects anew.
-            for inherited in list(by_process.get(parent, ())):
-                inherited.close()
-            by_process.pop(parent, None)
+        streams = _streams_by_client.setdefault(self._http, CallersStreams())
+        streams.drop_inherited()
         response = self._http.send(call.build_request(self._http), follow_redirects=False)
-        if stream := response.extensions.get("network_stream"):
-            by_process.setdefault(process, WeakSet()).add(stream)
+        streams.record(response)
         return response
 
     def close(self) -> None:
+        if streams := _streams_by_client.get(self._http):
+            streams.drop_inherited()
         self._http.close()

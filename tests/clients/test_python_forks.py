@@ -1,0 +1,139 @@
+"""A forked child leaves alone what the Python client has inherited: connections, their descriptors, and locks."""
+
+import asyncio
+import http.cookiejar
+import os
+import signal
+import ssl
+import subprocess
+import sys
+import threading
+
+import httpx
+import pytest
+from kassa_client import AsyncKassa, Kassa
+
+# The logs get the numbers of the parent's sockets. They are buffered, so the exit must find them open too.
+DAEMON = """
+import asyncio, ctypes, gc, os, sys, httpx
+from kassa_client import AsyncKassa, Kassa
+url, folder = sys.argv[1:]
+def in_new_loop(call):
+    loop = asyncio.new_event_loop()
+    loop.run_until_complete(call)
+    loop.close()
+{parent}
+if child := {fork}():
+    os._exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+os.closerange(3, 256)
+logs = [open(f"{{folder}}/{{number}}", "w") for number in range(8)]
+{child}
+gc.collect()
+for log in logs:
+    log.write("a line")
+"""
+OWN = "kassa = Kassa(url, retry_seconds=0); kassa.get_item('mug')"
+CALLERS = "kassa = Kassa(url, retry_seconds=0, http_client=httpx.Client()); kassa.get_item('mug')"
+ASYNC = "kassa = AsyncKassa(url, retry_seconds=0); in_new_loop(kassa.get_item('mug'))"
+# As uWSGI forks: Python's hooks do not run.
+FORK_IN_C = "ctypes.PyDLL(None).fork"
+
+forks_among_threads = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+
+
+def run_in_fork(function):
+    if (child := os.fork()) == 0:
+        code = 1
+        try:
+            # Ends a child that waits for a lock.
+            signal.signal(signal.SIGALRM, signal.SIG_DFL)
+            signal.alarm(30)
+            function()
+            code = 0
+        finally:
+            os._exit(code)
+    assert os.waitpid(child, 0)[1] == 0
+
+
+@forks_among_threads
+@pytest.mark.parametrize("is_callers", [False, True], ids=["own connections", "http_client"])
+def test_a_fork_has_its_own_connection_and_leaves_that_of_its_parent(stub, is_callers):
+    with Kassa(stub.url, retry_seconds=0, http_client=httpx.Client() if is_callers else None) as kassa:
+        kassa.get_item("before")
+        run_in_fork(lambda: (kassa.get_item("child"), kassa.get_item("child"), kassa.close()))
+        kassa.get_item("after")
+    assert [it.connection for it in stub.seen] == [1, 2, 2, 1]
+
+
+@forks_among_threads
+@pytest.mark.parametrize("merge", [False, True])
+def test_a_fork_leaves_the_connection_of_an_open_event_loop(stub, merge):
+    kassa = AsyncKassa(stub.url, retry_seconds=0, **({"merge": True} if merge else {}))
+
+    async def main():
+        await kassa.get_item("before")
+        await asyncio.to_thread(run_in_fork, lambda: asyncio.run(kassa.get_item("child")))
+        await kassa.get_item("after")
+
+    asyncio.run(main())
+    assert [it.connection for it in stub.seen] == [1, 2, 1]
+
+
+@pytest.mark.parametrize(
+    "parent, fork, child",
+    [
+        (OWN, "os.fork", "kassa.get_item('cup')"),
+        (OWN, "os.fork", "kassa.close()"),
+        (OWN, "os.fork", "del kassa"),
+        (OWN, "os.fork", "pass"),
+        (OWN, FORK_IN_C, "kassa.get_item('cup')"),
+        (CALLERS, "os.fork", "kassa.get_item('cup')"),
+        (CALLERS, "os.fork", "kassa.close()"),
+        (ASYNC, "os.fork", "asyncio.run(kassa.get_item('cup'))"),
+        (ASYNC, FORK_IN_C, "asyncio.run(kassa.get_item('cup'))"),
+    ],
+)
+def test_a_daemon_keeps_its_files(stub, tmp_path, parent, fork, child):
+    program = DAEMON.format(parent=parent, fork=fork, child=child)
+    subprocess.run([sys.executable, "-c", program, stub.url, tmp_path], check=True, timeout=60)
+    assert [log.read_text() for log in tmp_path.iterdir()] == ["a line"] * 8
+    assert [it.connection for it in stub.seen] == ([1, 2] if "cup" in child else [1])
+
+
+@forks_among_threads
+def test_a_child_closes_its_copy_of_a_socket_of_the_callers_client(stub):
+    sockets = []
+    hooks = {"response": [lambda it: sockets.append(it.extensions["network_stream"].get_extra_info("socket").fileno())]}
+
+    def call():
+        kassa.get_item("cup")
+        assert sockets[1] <= sockets[0], "the inherited number was free for the new connection"
+
+    with Kassa(stub.url, retry_seconds=0, http_client=httpx.Client(event_hooks=hooks)) as kassa:
+        kassa.get_item("mug")
+        run_in_fork(call)
+
+
+@forks_among_threads
+@pytest.mark.parametrize("owner, name", [(ssl, "SSLContext"), (http.cookiejar.CookieJar, "make_cookies")])
+def test_a_child_waits_for_no_lock_of_its_parent(stub, monkeypatch, owner, name):
+    """A thread of the parent is paused while it makes the TLS context, or while it stores cookies."""
+    original = getattr(owner, name)
+    is_paused, goes_on = threading.Event(), threading.Event()
+
+    def pause(*arguments):
+        monkeypatch.setattr(owner, name, original)
+        is_paused.set()
+        goes_on.wait()
+        return original(*arguments)
+
+    with Kassa(stub.url, retry_seconds=0) as kassa:
+        monkeypatch.setattr(owner, name, pause)
+        thread = threading.Thread(target=kassa.get_item, args=["mug"])
+        thread.start()
+        assert is_paused.wait(60)
+        try:
+            run_in_fork(lambda: kassa.get_item("cup"))
+        finally:
+            goes_on.set()
+            thread.join()

@@ -6,7 +6,8 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::pin::Pin;
 
-/// The settings of a new cluster. Its data directory is emptied first, if kassa made that directory.
+/// The settings of a new cluster. Its data directory is emptied first, if an earlier test was the last to use it. If the directory
+/// may hold a shop, the cluster gets another one, which [`Prepared::data`] names.
 #[derive(Clone, Debug)]
 pub struct Wanted {
     pub pods: u16,

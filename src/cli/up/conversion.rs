@@ -129,12 +129,7 @@ fn move_pods(from: &Path, to: &Path, after_each: impl Fn()) -> io::Result<()> {
 /// Moves the old cluster to an unused name beside `data`. If that fails, as when `data` is a mount point, uses a name inside
 /// `data`.
 fn keep(old: &Path, data: &Path) -> io::Result<PathBuf> {
-    let free = |first: PathBuf| {
-        let numbered = (2..).map(|number: u32| first.with_added_extension(number.to_string()));
-        std::iter::once(first.clone()).chain(numbered).find(|path| path.symlink_metadata().is_err())
-    };
-    let [beside, inside] =
-        [data.with_added_extension(KEPT), data.join(KEPT)].map(|it| free(it).expect("names never end"));
+    let [beside, inside] = [data.with_added_extension(KEPT), data.join(KEPT)].map(layout::unused_name);
     match rename(old, &beside) {
         Err(_) if old.exists() => rename(old, &inside).map(|()| inside),
         renamed => renamed.map(|()| beside),

@@ -1,14 +1,18 @@
 //! Starts and stops pods to match the size that `kassa scale` has set, as a StatefulSet does on Kubernetes.
 //!
 //! A pod that is no longer wanted keeps running until its shards have moved. Then the pod is stopped and its directory is deleted,
-//! so it starts empty if the cluster grows again.
+//! so it starts empty if the cluster grows again. That takes [proof](Survey::has_left). Without proof, the directory is
+//! [kept](super::kept).
 
+use super::kept;
+use super::survey::Survey;
 use kassa_contract::exit::say;
-use kassa_contract::status::PlanStatus;
+use kassa_maintenance::data::{self, layout};
 use kassa_supervisor::children::{self, Remote, Spec};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::Path;
 use std::process::ExitStatus;
+use std::time::Instant;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -25,6 +29,17 @@ pub enum Child {
     Nginx,
 }
 
+/// The state of a pod that has a directory, and that the plan has stopped needing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Surplus {
+    /// The pod has not proved that it has left. `is_told` says whether the user has been told so.
+    Kept { since: Instant, is_told: bool },
+    /// The pod has left, and is being stopped. Its directory is then deleted.
+    Left,
+    /// The pod was kept, and is being stopped because its number is wanted again. Its directory is then moved aside.
+    InTheWay,
+}
+
 /// The running child processes, each with a channel that stops it.
 #[derive(Default)]
 pub struct Running {
@@ -32,8 +47,7 @@ pub struct Running {
     /// The handles for sending signals and faults to the pods, indexed by the pod's number.
     remotes: Vec<Remote>,
     stops: BTreeMap<Child, watch::Sender<bool>>,
-    /// The directories of pods that a scale-down is stopping. Each is deleted once its pod has ended.
-    leaves: BTreeMap<Child, PathBuf>,
+    surplus: BTreeMap<u8, Surplus>,
     /// The children that have ended by themselves, and must not be started again.
     given_up: BTreeSet<Child>,
 }
@@ -64,9 +78,9 @@ impl Running {
         Some(ended)
     }
 
-    /// The number of pods that are running or about to be restarted.
-    pub fn pods(&self) -> usize {
-        self.stops.keys().filter(|which| **which != Child::Nginx).count()
+    /// The numbers of the pods that are running or about to be restarted.
+    pub fn pods(&self) -> impl Iterator<Item = u8> {
+        self.stops.keys().filter_map(|which| if let Child::Pod(pod) = which { Some(*pod) } else { None })
     }
 
     pub fn stop_all(&self) {
@@ -75,34 +89,78 @@ impl Running {
         }
     }
 
-    /// Starts the pods that are missing, and stops those that are no longer needed. Returns whether anything has changed.
-    pub fn follow(&mut self, plan: &PlanStatus, pods: &[Spec]) -> bool {
+    /// Starts the pods that are missing, and stops those that have left. `data` is the cluster's directory. Returns whether
+    /// anything has changed.
+    pub fn follow(&mut self, survey: &Survey, data: &Path, pods: &[Spec]) -> bool {
         let mut changed = false;
-        for (number, spec) in (0..).zip(pods) {
-            let which = Child::Pod(number);
-            let runs = self.stops.contains_key(&which);
-            // Delete the directory of a pod that has left, unless the cluster came to need the pod again while it was stopping.
-            if !runs && let Some(dir) = self.leaves.remove(&which) {
+        for (pod, spec) in (0..).zip(pods) {
+            let before = self.surplus.remove(&pod);
+            let after = self.next_state(pod, before, survey, data);
+            self.surplus.extend(after.map(|state| (pod, state)));
+            changed |= before != after;
+
+            let (which, wanted) = (Child::Pod(pod), survey.plan().pods);
+            let may_start =
+                after.is_none() && !self.stops.contains_key(&which) && !self.given_up.contains(&which);
+            // A pod that was stopped here may have been given a shard meanwhile, which it must hand over.
+            if may_start && (pod < wanted || (before.is_some() && survey.has_duties(pod))) {
                 changed = true;
-                if !plan.is_needed(number)
-                    && let Err(error) = kassa_maintenance::data::remove_pod(&dir)
-                {
-                    say(&format!("{} cannot be removed: {error}", dir.display()));
-                }
-            }
-            if !runs && number < plan.pods && !self.given_up.contains(&which) {
-                changed = true;
-                say(&format!("{} is started: {} pods are wanted", spec.name, plan.pods));
+                say(&format!("{} is started: {wanted} pods are wanted", spec.name));
                 self.start(which, spec.clone());
-            } else if runs && !plan.is_needed(number) && !self.leaves.contains_key(&which) {
-                changed = true;
-                say(&format!("{} has left: {} pods are wanted", spec.name, plan.pods));
-                self.leaves.extend(spec.log.parent().map(|dir| (which, dir.to_owned())));
-                if let Some(stop) = self.stops.get(&which) {
-                    stop.send_replace(true);
-                }
             }
         }
         changed
+    }
+
+    /// Takes the next step with a pod that the plan does not need, or did not need at the last look.
+    fn next_state(
+        &mut self,
+        pod: u8,
+        state: Option<Surplus>,
+        survey: &Survey,
+        data: &Path,
+    ) -> Option<Surplus> {
+        let (which, plan, dir) = (Child::Pod(pod), survey.plan(), layout::pod(data, pod));
+        match state {
+            Some(Surplus::Left | Surplus::InTheWay) if self.stops.contains_key(&which) => state,
+            // The cluster may have come to need the pod again while the pod was stopping.
+            Some(Surplus::Left) if plan.is_needed(pod) => None,
+            Some(Surplus::Left) => {
+                if let Err(error) = data::remove_pod(&dir) {
+                    say(&format!("{} cannot be removed: {error}", dir.display()));
+                }
+                None
+            }
+            _ if survey.has_duties(pod) => None,
+            Some(Surplus::InTheWay) => {
+                if kept::move_aside(data, pod) {
+                    self.given_up.remove(&which);
+                } else {
+                    self.given_up.insert(which);
+                }
+                None
+            }
+            // A pod that the cluster hears can rejoin with its directory.
+            Some(Surplus::Kept { .. }) if pod < plan.pods && !survey.is_heard(pod) => {
+                self.stop(which);
+                Some(Surplus::InTheWay)
+            }
+            _ if pod < plan.pods || !data::is_used(&dir) => None,
+            _ if survey.has_left(pod) => {
+                say(&format!("pod {pod} has left: {} pods are wanted", plan.pods));
+                self.stop(which);
+                Some(Surplus::Left)
+            }
+            None => Some(Surplus::Kept { since: Instant::now(), is_told: false }),
+            Some(Surplus::Kept { since, is_told }) => {
+                Some(Surplus::Kept { since, is_told: is_told || kept::tell(data, pod, survey, since) })
+            }
+        }
+    }
+
+    fn stop(&self, which: Child) {
+        if let Some(stop) = self.stops.get(&which) {
+            stop.send_replace(true);
+        }
     }
 }

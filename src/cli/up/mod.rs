@@ -9,10 +9,12 @@ mod conversion;
 mod fixture;
 mod follow;
 mod free_ports;
+mod kept;
 mod logs;
 pub mod nginx;
 mod pods;
 mod ports;
+mod survey;
 mod welcome;
 mod zones;
 
@@ -28,7 +30,7 @@ use free_ports::FreePorts;
 use kassa_api::access::{Grant, Right};
 use kassa_client::place::{self, DATA_DEFAULT};
 use kassa_client::trial::Trial;
-use kassa_client::{Target, Token, status};
+use kassa_client::{Target, Token};
 use kassa_contract::exit::say;
 use kassa_contract::fail;
 use kassa_fabric::identity::Identity;
@@ -43,6 +45,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::time::Duration;
+use survey::Survey;
 use tokio::signal::unix::{SignalKind, signal};
 use welcome::Welcome;
 pub(super) use zones::ZoneArgs;
@@ -137,7 +140,7 @@ async fn run_cluster(
     stop: impl Future<Output = ()>,
 ) -> anyhow::Result<()> {
     let free_ports = fixture.free_ports.then(FreePorts::reserve).transpose()?;
-    let (mut cluster, config, token) = prepare(args, free_ports.as_ref(), PODS_MAX, "gathered").await?;
+    let (mut cluster, config, token) = prepare(args, free_ports.as_ref(), PODS_MAX, Purpose::Shop).await?;
     let (replicas, token) = (config.replicas, token.as_ref());
     let mut all_pods: Vec<Spec> =
         cluster.pods.iter().chain(&cluster.later).cloned().map(Spec::with_faults).collect();
@@ -169,16 +172,16 @@ async fn run_cluster(
             () = welcome.print_when_ready(&cluster), if !welcomed => welcomed = true,
             () = &mut stop => break,
             _ = look.tick() => {
-                let operators = targets(&cluster.operator_ports, token);
-                if let Some(plan) = status::plan(&operators).await
+                if let Some(survey) = Survey::take(running.pods(), cluster.operator_ports[0], token).await
                     // The URLs also change if a leaving pod is wanted again, although no process starts then.
-                    && (running.follow(&plan, &all_pods) || operators.len() < usize::from(plan.pods))
+                    && (running.follow(&survey, &cluster.data, &all_pods)
+                        || cluster.operator_ports.len() < usize::from(survey.plan().pods))
                 {
-                    listen(&mut cluster, 0..plan.pods);
+                    listen(&mut cluster, 0..survey.plan().pods);
                     write_place(&cluster);
                 }
             }
-            Some(ended) = running.next() => gave_up = given_up(ended, running.pods(), &cluster)?,
+            Some(ended) = running.next() => gave_up = given_up(ended, running.pods().count(), &cluster)?,
         }
     }
     if gave_up.is_none() {
@@ -254,6 +257,15 @@ fn last_line(log: &Path) -> String {
     text.lines().next_back().unwrap_or("it said nothing").to_owned()
 }
 
+/// What a cluster is started for.
+#[derive(Clone, Copy)]
+enum Purpose {
+    /// `kassa up`.
+    Shop,
+    /// `kassa torture` or `kassa compare`.
+    Test,
+}
+
 /// Writes the cluster's files and chooses its ports. Returns the cluster, the configuration of pod 0, and a token for requests.
 ///
 /// The cluster may later grow to `room` pods.
@@ -261,7 +273,7 @@ async fn prepare(
     args: &UpArgs,
     free_ports: Option<&FreePorts>,
     room: u16,
-    leaders: &str,
+    purpose: Purpose,
 ) -> anyhow::Result<(Prepared, Config, Option<Token>)> {
     conversion::resume(&args.data)?;
     // Check the flags and the configuration before writing anything.
@@ -273,6 +285,10 @@ async fn prepare(
         Some(args.data.join(kassa_maintenance::data::RESTORED)).filter(|file| !args.fresh && file.exists());
     let files = [restored.as_deref(), args.config.as_deref()];
     let expected = free_ports.map_or_else(|| chosen.usual(), |free| free.ports);
+    let leaders = match purpose {
+        Purpose::Shop => "gathered",
+        Purpose::Test => "spread",
+    };
     let (mut shared, config) = Shared::read(files, size, room.max(size.pods()), expected, leaders)?;
     let (data, lock) = layout::take(&args.data)?;
     let ports = if free_ports.is_some() { expected } else { chosen.complete().await? };
@@ -295,7 +311,10 @@ async fn prepare(
         })?;
         token = Some(Token::new(&own)?);
     }
-    layout::begin(&data, args.fresh, size)?;
+    match purpose {
+        Purpose::Shop => layout::begin(&data, args.fresh, size)?,
+        Purpose::Test => layout::begin_test(&data, size)?,
+    }
 
     if args.tls {
         certs::ensure(&certificates)?;
@@ -329,10 +348,18 @@ async fn prepare(
 pub(super) async fn prepare_with_token(
     wanted: prepared::Wanted,
 ) -> anyhow::Result<(Prepared, Option<Token>)> {
-    let prepared::Wanted { pods, room, http_port, nginx, data, config, tls } = wanted;
+    let prepared::Wanted { pods, room, http_port, nginx, data: named, config, tls } = wanted;
+    let data = layout::for_test(&named);
+    if data != named {
+        say(&format!(
+            "{} may hold a shop, and is left as it is: this test runs in {}",
+            named.display(),
+            data.display()
+        ));
+    }
     let size = Size { pods: Some(pods), ..Size::default() };
     let args = UpArgs { size, http_port, data, nginx, fresh: true, config, tls, no_restart: true };
-    let (cluster, _, token) = prepare(&args, None, room, "spread").await?;
+    let (cluster, _, token) = prepare(&args, None, room, Purpose::Test).await?;
     Ok((cluster, token))
 }
 

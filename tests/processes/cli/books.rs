@@ -75,6 +75,7 @@ impl Till {
             ["stock", "find", item] => self.items.contains_key(*item),
             ["payment", "find_user", user] => self.users.contains_key(*user),
             ["orders", "find", order] => self.orders.contains_key(*order),
+            ["v1", ..] => false,
             _ => true,
         };
         if !is_there {

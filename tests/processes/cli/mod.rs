@@ -5,6 +5,7 @@ mod books;
 mod compare;
 mod fixture;
 mod injection;
+mod kept_shop;
 mod nginx;
 mod serve;
 mod torture;

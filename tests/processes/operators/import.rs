@@ -5,7 +5,7 @@ mod preflight;
 mod scopes;
 
 use crate::operators::FEW_SHARDS;
-use kassa_testkit::{Plan, Process, ask, exchange, field, good, kassa, output, printed, scratch};
+use kassa_testkit::{Plan, Process, ask, exchange, field, good, kassa, output, printed, put, scratch};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -79,12 +79,6 @@ impl Shop {
         records.sort_by_key(Value::to_string);
         records
     }
-}
-
-fn put(port: u16, path: &str, body: &str) {
-    let head = format!("PUT /v1/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n");
-    let answer = exchange(port, &head, body.as_bytes());
-    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
 }
 
 /// Sells one unit, and waits until the unit has left the stock: the answer to a capture waits for that.

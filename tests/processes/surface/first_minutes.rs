@@ -3,7 +3,8 @@
 use crate::surface::shop::done;
 use crate::surface::up::start;
 use kassa_testkit::{
-    Up, eventually_some, expect, field, find_program, heavy_turn, kassa, ports_of_up, program, run, scratch,
+    Up, eventually_some, expect, field, find_program, heavy_turn, kassa, ports_of_up, program, put, run,
+    scratch,
 };
 use serde_json::Value;
 use std::process::Command;
@@ -77,9 +78,16 @@ fn the_demo_and_verify_leave_a_shop_in_which_the_tour_and_the_tutorial_work() {
     let dir = scratch();
     let up = start(dir.path(), "cluster.shards = 2", port - 100, &["--pods=1"]);
     let console = port + 99;
+    let customer = "Customer%201%20(demo)";
+    put(up.shop, "customers/demo-1", "{}");
     // More than 1,000 events, so that the tutorial's orders are not on the first page of the feed.
     demo(console, 100);
     demo(console, 300);
+    assert_eq!(
+        json(up.shop, "GET /v1/customers/demo-1")["version"],
+        1,
+        "a customer of the shop is left alone"
+    );
     let items = json(up.shop, "GET /v1/items");
     let skus: Vec<&str> =
         items["data"].as_array().unwrap().iter().map(|it| it["sku"].as_str().unwrap()).collect();
@@ -89,10 +97,10 @@ fn the_demo_and_verify_leave_a_shop_in_which_the_tour_and_the_tutorial_work() {
     let sold = field(&done(console, "GET /ledger/today"), "sold");
     assert!(sold.split_once('.').is_none_or(|(_, cents)| cents.len() <= 2), "{sold}");
 
-    let orders = json(up.shop, "GET /v1/customers/demo-1/orders");
+    let orders = json(up.shop, &format!("GET /v1/customers/{customer}/orders"));
     let order = &orders["data"][0];
     let [id, reference] = [&order["id"], &order["ref"]].map(|it| it.as_str().unwrap());
-    for name in [reference, &format!("{id}?customer=demo-1")] {
+    for name in [reference, &format!("{id}?customer={customer}")] {
         let found = json(console, &format!("GET /lookup/order/{name}"));
         assert_eq!(
             [&found["state"]["id"], &found["state"]["total"]],

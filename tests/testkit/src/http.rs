@@ -225,3 +225,11 @@ pub fn exchange(port: u16, head: &str, body: &[u8]) -> String {
     stream.write_all(&[head.as_bytes(), body].concat()).unwrap();
     std::io::read_to_string(stream).unwrap()
 }
+
+/// Sends JSON to a path under `/v1/`. The answer must be 200.
+#[track_caller]
+pub fn put(port: u16, path: &str, body: &str) {
+    let head = format!("PUT /v1/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n");
+    let answer = exchange(port, &head, body.as_bytes());
+    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+}

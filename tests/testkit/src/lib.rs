@@ -27,7 +27,7 @@ pub use command::{
     Ended, KILLED, expect, kassa, output, printed, program, run, spawn, spawning, told, without_spawns,
 };
 pub use files::{files, project, read, scratch};
-pub use http::{ask, exchange, field, good, send};
+pub use http::{ask, exchange, field, good, put, send};
 pub use machine::{Turn, find_program, has_ipv6, heavy_turn, is_long_run, quiet_turn, report_skip};
 pub use plan::Plan;
 pub use ports::{keep_ports, ports, ports_of_up};

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// SKUs and prices. The suffix "(demo)" keeps these SKUs apart from those of a real shop on the same cluster.
+/// SKUs and prices. The suffix "(demo)" keeps the demo's items and customers apart from those of a real shop on the same cluster.
 const CATALOGUE: [(&str, &str); 8] = [
     ("Apron (demo)", "14.95"),
     ("Candle (demo)", "3.45"),
@@ -129,7 +129,7 @@ fn draw_sale() -> Sale {
 
 /// Places one order and finishes it. Gives whether the order is paid.
 async fn buy(repeater: &mut Repeater, id: &str, sale: &Sale) -> Result<bool, String> {
-    let order = format!("/v1/customers/{}/orders/{id}", sale.customer);
+    let order = format!("/v1/customers/{}/orders/{id}", sale.customer.replace(' ', "%20"));
     let line = |(sku, price, quantity): &(&str, Money, u64)| json!({"sku": sku, "quantity": quantity, "unit_price": price.to_string()});
     let body = json!({
         "lines": sale.lines.iter().map(line).collect::<Value>(),
@@ -168,7 +168,7 @@ async fn replenish(repeater: &mut Repeater, id: &str, sale: &Sale, sold_out: &st
 }
 
 fn customer(number: u32) -> String {
-    format!("demo-{number}")
+    format!("Customer {number} (demo)")
 }
 
 fn delivery(sku: &str, price: &str, id: &str) -> Value {

@@ -215,11 +215,18 @@ async fn measure(targets: &[Target], meter: &Meter, load: &Load, overwrite: bool
     Ok(Report { cost, ..Report::new(&shop, load, tally, books) })
 }
 
-/// The load that replaces nothing in the shop.
+/// The load that neither replaces nor uses anything that is in the shop.
 async fn sparing(target: &Target, load: &Load) -> anyhow::Result<Load> {
-    let replaced = if load.source().is_batch() { shop::replaced_by_batch(target).await? } else { None };
-    let Some(what) = replaced else { return Ok(load.clone()) };
-    let why = format!("{what} 0 exists, and a batch would replace it and those after it");
+    if !load.source().is_batch() {
+        return Ok(load.clone());
+    }
+    let why = if let Some(what) = shop::replaced_by_batch(target).await? {
+        format!("{what} 0 exists, and a batch would replace it and those after it")
+    } else if let Some(account) = shop::account_in_batch(target, load).await? {
+        format!("{account} exists, and the orders of a batch would use it")
+    } else {
+        return Ok(load.clone());
+    };
     // These two mean nothing without a batch.
     if load.source() == Source::Changed || load.from_order.is_some() {
         let advice = "add --overwrite if they are worth nothing, or --orders http to make new ones";

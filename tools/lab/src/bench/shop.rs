@@ -3,13 +3,14 @@
 use super::chance::Chance;
 use super::load::{Load, Source};
 use super::tally::Tally;
-use crate::crowd::{self, Ask};
-use crate::http::{ANSWER_WAIT_MAX, Connection, Target};
+use crate::crowd::{self, Ask, Caller};
+use crate::http::{ANSWER_WAIT_MAX, Target};
 use anyhow::Context;
 use indicatif::ProgressBar;
 use kassa_client::http::json_field;
 use kassa_contract::fail;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::fmt;
 use std::time::{Duration, Instant};
 
@@ -19,6 +20,8 @@ pub const UNITS: u64 = 2;
 const LIVE_ORDERS_MAX: u64 = 1_000_000_000;
 /// Loading and reading are done by so many at once: more are not faster, and may be refused.
 const LOADERS: usize = 64;
+/// The most accounts that one request of `/v1` looks up.
+const LOOKUP_IDS_MAX: usize = 128;
 
 /// What was on its way when the clock stopped, or when a pod died, is settled within this; books that do not agree after
 /// it never will.
@@ -282,19 +285,45 @@ impl Shop {
     }
 }
 
-/// What a batch would replace, if anything: an `order`, `item` or `user` that may be worth something.
+/// What a batch would replace, if anything: an `order`, `item` or `user` that may be worth something. Looks only at the id 0.
 ///
 /// # Errors
 /// If the shop does not answer.
 pub async fn replaced_by_batch(target: &Target) -> anyhow::Result<Option<&'static str>> {
-    let mut connection = Connection::new(target);
+    let mut caller = Caller::new(std::slice::from_ref(target), 0);
     for (what, path) in
         [("order", "/orders/find/0"), ("item", "/stock/find/0"), ("user", "/payment/find_user/0")]
     {
-        let answer = connection.ask(&target.request("GET", path, None)).await;
-        let answer = answer.with_context(|| target.url())?;
-        if answer.status == 200 {
-            return Ok(Some(what));
+        let ask = Ask::get(path.to_owned());
+        let told = caller.know(&ask).await;
+        let is_absent = told.as_ref().is_ok_and(|answer| answer.status != 200);
+        if !is_absent {
+            return crowd::good(&ask, told).map(|_| Some(what));
+        }
+    }
+    Ok(None)
+}
+
+/// An existing item or customer among those that the batch of `load` would cover, such as `item 101`.
+///
+/// # Errors
+/// If the shop does not answer.
+pub(super) async fn account_in_batch(target: &Target, load: &Load) -> anyhow::Result<Option<String>> {
+    let mut caller = Caller::new(std::slice::from_ref(target), 0);
+    for (what, id_field, count) in [("item", "sku", load.items), ("customer", "id", load.users)] {
+        for first in (0..count).step_by(LOOKUP_IDS_MAX) {
+            let ids: Vec<String> = (first..count).take(LOOKUP_IDS_MAX).map(|id| format!("id={id}")).collect();
+            let ask = Ask::get(format!("/v1/{what}s?{}", ids.join("&")));
+            let told = caller.know(&ask).await;
+            // The cluster has no `/v1`: its release or its level is too old, or it keeps no ledger. Only a batch can then have
+            // made such ids, and a batch begins with 0.
+            if told.as_ref().is_ok_and(|answer| matches!(answer.status, 404 | 409 | 501)) {
+                return Ok(None);
+            }
+            let page: Value = serde_json::from_str(&crowd::good(&ask, told)?)?;
+            if let Some(id) = page["data"][0][id_field].as_str() {
+                return Ok(Some(format!("{what} {id}")));
+            }
         }
     }
     Ok(None)

@@ -16,6 +16,7 @@ use kassa_contract::fail;
 use kassa_supervisor::prepared::{Prepare, Wanted};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -62,10 +63,13 @@ pub async fn run(args: &CompareArgs, prepare: Prepare) -> anyhow::Result<Vec<Mea
     let mut all: Vec<Measured> = args.configurations().map(new).collect();
     let style = ProgressStyle::with_template("{bar:20} {eta} left  {msg}")?;
     let bar = ProgressBar::new(plan.rounds * all.len() as u64).with_style(style);
+    let mut data = args.out.join("cluster");
     for round in 1..=plan.rounds {
         for measured in &mut all {
             let name = measured.configuration.name;
-            let cluster = start(args, prepare, measured.configuration).await?;
+            let cluster = start(args, prepare, measured.configuration, data).await?;
+            // The cluster has another directory than was asked for, if that one may hold a shop.
+            data = cluster.data.clone();
             let death = (DEATH, death::load(plan.away));
             for (load_name, load) in plan.loads().into_iter().chain([death]) {
                 bar.set_message(format!("round {round} of {}: {name}, {load_name}", plan.rounds));
@@ -87,7 +91,7 @@ pub async fn run(args: &CompareArgs, prepare: Prepare) -> anyhow::Result<Vec<Mea
     }
     bar.finish_and_clear();
     // Nobody asks for the last cluster's data any more. If it cannot be removed the next run empties it.
-    let _ = std::fs::remove_dir_all(args.out.join("cluster"));
+    let _ = std::fs::remove_dir_all(data);
     Ok(all)
 }
 
@@ -95,6 +99,7 @@ async fn start(
     args: &CompareArgs,
     prepare: Prepare,
     configuration: &Configuration,
+    data: PathBuf,
 ) -> anyhow::Result<Cluster> {
     let config = args.out.join(format!("compare-{}.toml", configuration.name));
     std::fs::write(&config, configuration.toml)
@@ -104,7 +109,7 @@ async fn start(
         room: VICTIM + 1,
         http_port: args.http_port,
         nginx: args.nginx,
-        data: args.out.join("cluster"),
+        data,
         config: Some(config),
         tls: false,
     };

@@ -61,7 +61,8 @@ pub struct TortureArgs {
     /// How many pods
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(3..=7))]
     pub pods: u16,
-    /// Where everything is kept; emptied first, if kassa made it
+    /// Where everything is kept; emptied first, if an earlier run was the last to use it. If DIR may hold a shop, the run uses
+    /// DIR.test instead
     #[arg(long, default_value = "kassa-torture", value_name = "DIR")]
     pub data: PathBuf,
     /// Pod n listens on this port + n

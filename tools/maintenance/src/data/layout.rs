@@ -1,9 +1,10 @@
 //! The data directory of `kassa up`: its marker file, its lock, and the cluster's size.
 //!
 //! The marker `cluster.toml` shows that kassa made the directory. The marker also records how many pods formed the cluster, and
-//! how many of them held each module. The lock is on the directory itself, and is released when its process ends.
+//! how many of them held each module, and whether the cluster is only a test's. The lock is on the directory itself, and is released
+//! when its process ends.
 
-use crate::data::{self, LAYOUT as MARKER, is_number, is_pod_name, stopped};
+use crate::data::{self, LAYOUT as MARKER, is_half_converted, is_number, is_pod_name, stopped};
 use anyhow::Context;
 use clap::Args;
 use kassa_contract::{fail, shell};
@@ -19,6 +20,10 @@ use std::path::{Path, PathBuf};
 
 /// The text with which the marker file `cluster.toml` begins.
 const MADE_BY: &str = "# Made by `kassa up`";
+/// The last line of the marker of a test's cluster. Every release's `kassa up` writes the marker anew, and so removes this line.
+const OF_A_TEST: &str = "# A cluster of `kassa torture` or `kassa compare`, which may delete it.\n";
+/// The subdirectory that takes the directories of [`move_aside`].
+const MOVED_ASIDE: &str = "kept-pods";
 /// The other names that kassa creates in the data directory, besides the marker and the pods.
 const OWN: [&str; 7] = [data::RESTORED, "cluster.new", "nginx", "tls", "urls", "urls.new", "torture.html"];
 /// When `kassa up` converts data of the first release (commit e732328), it keeps the old data under this name inside the
@@ -180,6 +185,73 @@ pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<()> {
     write_whole(&path.join(MARKER), &size.marker()?)
 }
 
+/// The directory in which a test may run instead of `path`. That is `path` itself, unless `path` may hold a shop. Then it is a
+/// directory beside `path`, which is new or an earlier test's.
+#[must_use]
+pub fn for_test(path: &Path) -> PathBuf {
+    if !may_hold_shop(path) {
+        return path.to_owned();
+    }
+    // The path may be `.`, which has no name to extend.
+    let first = path.canonicalize().unwrap_or_else(|_| path.to_owned()).with_added_extension("test");
+    numbered(first).find(|beside| is_free(beside) || is_of_test(beside)).expect("names never end")
+}
+
+/// Like [`begin`] with `fresh`, and also marks the directory as a test's.
+///
+/// # Errors
+/// As for [`begin`], or if the directory may hold a shop.
+pub fn begin_test(path: &Path, size: Size) -> anyhow::Result<()> {
+    // [`for_test`] has looked without the lock.
+    if may_hold_shop(path) {
+        return Err(
+            fail::impossible(format!("{} may hold a shop, and is left as it is", path.display())).into()
+        );
+    }
+    clear(path)?;
+    write_whole(&path.join(MARKER), &(size.marker()? + OF_A_TEST))
+}
+
+fn may_hold_shop(path: &Path) -> bool {
+    is_half_converted(path) || (is_marker(&path.join(MARKER)).unwrap_or(false) && !is_of_test(path))
+}
+
+fn is_of_test(path: &Path) -> bool {
+    std::fs::read_to_string(path.join(MARKER)).is_ok_and(|marker| marker.ends_with(OF_A_TEST))
+}
+
+/// The directory of a pod in the data directory `path`.
+#[must_use]
+pub fn pod(path: &Path, number: u8) -> PathBuf {
+    path.join(format!("pod-{number}"))
+}
+
+/// Moves the directory of a stopped pod into a subdirectory, where no command finds or deletes it. Returns its new path.
+///
+/// # Errors
+/// If the file system refuses, as it does for a mount point.
+pub fn move_aside(path: &Path, number: u8) -> io::Result<PathBuf> {
+    let folder = path.join(MOVED_ASIDE);
+    durable::create_dir_all(&folder)?;
+    let aside = unused_name(pod(&folder, number));
+    durable::rename(&pod(path, number), &aside).map(|()| aside)
+}
+
+/// The first of `first`, `first.2`, `first.3`, … that does not exist.
+#[must_use]
+pub fn unused_name(first: PathBuf) -> PathBuf {
+    numbered(first).find(|path| is_free(path)).expect("names never end")
+}
+
+fn numbered(first: PathBuf) -> impl Iterator<Item = PathBuf> {
+    std::iter::once(first.clone())
+        .chain((2_u32..).map(move |number| first.with_added_extension(number.to_string())))
+}
+
+fn is_free(path: &Path) -> bool {
+    path.symlink_metadata().is_err()
+}
+
 fn is_own(name: &str) -> bool {
     let evidence = name.strip_prefix("evidence-").and_then(|rest| rest.strip_suffix(".txt"));
     // Accept `pod-N.log` as well as `pod-N`: `kassa torture` keeps the log of a pod that has left under that name.
@@ -189,12 +261,14 @@ fn is_own(name: &str) -> bool {
 
 /// Deletes the cluster in `path`. Deletes nothing if the directory has a user's file. Three things stay: `cluster.toml`, so
 /// that the directory is still recognized as kassa's after an interruption; files that the system left there ([`litter`]);
-/// and the old data that a conversion has kept.
+/// and the old data that a conversion or [`move_aside`] has kept.
 fn clear(path: &Path) -> anyhow::Result<()> {
     let mut entries = litter::entries(path).with_context(|| format!("cannot read {}", path.display()))?;
     entries.retain(|entry| {
         let name = entry.file_name();
-        name != MARKER && Path::new(&name).file_prefix().is_none_or(|prefix| prefix != KEPT)
+        name != MARKER
+            && name != MOVED_ASIDE
+            && Path::new(&name).file_prefix().is_none_or(|prefix| prefix != KEPT)
     });
     if let Some(foreign) = entries.iter().find(|entry| !entry.file_name().to_str().is_some_and(is_own)) {
         return Err(fail::usage(format!(
@@ -277,6 +351,28 @@ mod tests {
         let error = open(dir.path(), true, pods(1)).expect_err("a photo");
         assert!(error.to_string().contains("photo.jpg"), "{error}");
         assert!(photo.is_file() && dir.path().join("pod-0").is_dir());
+    }
+
+    #[test]
+    fn a_test_empties_only_a_directory_that_a_test_has_used_last() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let data = dir.path().canonicalize().expect("it exists").join("data");
+        let run_test = || {
+            let (path, _lock) = take(&for_test(&data)).expect("free");
+            begin_test(&path, pods(3)).expect("a test's");
+            std::fs::create_dir(pod(&path, 0)).expect("the directory was emptied");
+            path
+        };
+        assert_eq!([run_test(), run_test()], [data.clone(), data.clone()]);
+        assert_eq!(Size::default().of_cluster_in(&data).expect("`up` can continue"), pods(3));
+
+        drop(open(&data, false, pods(3)).expect("`up` uses it"));
+        assert_eq!(exit_of(&begin_test(&data, pods(3)).expect_err("a shop")), Exit::Impossible);
+        // This may be a mount point that waits for its disk.
+        std::fs::create_dir(data.with_extension("test")).expect("made");
+        let beside = data.with_extension("test.2");
+        assert_eq!([run_test(), run_test()], [beside.clone(), beside]);
+        assert!(pod(&data, 0).is_dir());
     }
 
     #[test]

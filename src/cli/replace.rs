@@ -22,7 +22,8 @@ Example:
   kassa replace --pod 2 --url http://127.0.0.1:8100
 
 First start pod 2 with an empty data directory; its log says when it waits (`kassa up` starts it by itself).
-Without --url the pods of the cluster in ./kassa-data are asked. Next: `kassa status`, `kassa audit`.
+--url names another pod than that one. Without --url the pods of the cluster in ./kassa-data are asked.
+Next: `kassa status`, `kassa audit`.
 Exit codes: 0 refilled, 2 no such pod, 3 refused, no cluster there, or not refilled in time.")]
 pub struct ReplaceArgs {
     /// The pod whose disk is lost

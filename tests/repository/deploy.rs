@@ -113,6 +113,15 @@ fn compose_opens_the_operators_port_to_containers_and_to_the_host_alone() {
     assert!(published.iter().all(|ports| ports.starts_with(r#"["127.0.0.1:"#)), "{published:?}");
 }
 
+/// systemd counts death by HUP as a clean end, which `on-failure` does not restart.
+#[test]
+fn the_unit_restarts_a_pod_after_hup_but_not_after_term() {
+    let unit = settings("packaging/kassa.service");
+    for line in ["Restart=on-failure", "RestartForceExitStatus=SIGHUP"] {
+        assert!(unit.contains(&line.to_owned()), "{line}");
+    }
+}
+
 #[test]
 fn the_image_has_a_directory_for_temporary_files() {
     let dockerfile = settings("Dockerfile").join("\n");

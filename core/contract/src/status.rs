@@ -7,6 +7,10 @@ use kassa_protocols::members::Members;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+/// How a pod refuses an operator's command while it starts, or waits with an empty disk.
+pub const ASK_ANOTHER_POD: &str = "this pod has not joined its cluster yet, so nothing was done: ask another pod, or see /readyz \
+                                   for what this one waits for";
+
 /// A pod's view of itself and the cluster, used by `kassa status` and by readiness checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {

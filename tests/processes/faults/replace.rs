@@ -5,7 +5,7 @@ use std::process::{Child, Output, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use kassa_testkit::{Plan, Process, ask, eventually, good, heavy_turn, kassa, output, scratch, spawn};
+use kassa_testkit::{Plan, Process, ask, eventually, good, heavy_turn, kassa, output, run, scratch, spawn};
 use serde_json::Value;
 
 const LOST: u16 = 2;
@@ -103,6 +103,21 @@ fn lose(plan: &Plan, pod: &mut Process, aside: &str) {
     pod.wait_line("`kassa replace --pod 2`");
     let (code, body) = ask(plan.http(LOST), "GET", "/readyz").unwrap();
     assert!(code == 503 && body.contains("`kassa replace --pod 2`"), "{body}");
+}
+
+#[test]
+fn the_empty_pod_says_to_ask_another() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 3, &["--set=cluster.shards=2"]);
+    let mut pods = plan.start_all();
+    lose(&plan, &mut pods[2], "old");
+    for command in [&["replace", "--pod=2"][..], &["scale", "3"], &["forget", "--pod=3", "--yes"]] {
+        Process::start(plan.operate(LOST, command), 0).wait_line("ask another pod");
+    }
+    let mut both = plan.operate(LOST, &["replace", "--pod=2"]);
+    let ended = run(both.arg(format!("--url=http://127.0.0.1:{}", plan.operator(0))));
+    ended.expect(0, "is whole again");
+    assert!(!ended.said.contains("ask another pod"), "{ended:?}");
 }
 
 #[test]

@@ -5,8 +5,9 @@ use crate::place;
 use crate::status::{self, NoStatus};
 use anyhow::Context;
 use clap::Args;
+use kassa_contract::exit::say;
 use kassa_contract::fail;
-use kassa_contract::status::Status;
+use kassa_contract::status::{ASK_ANOTHER_POD, Status};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
@@ -55,6 +56,7 @@ impl Cluster {
 /// If the command is refused, or no pod can carry it out in time.
 pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
     let until = Instant::now() + DECIDES_WITHIN;
+    let mut has_warned = false;
     loop {
         let mut failures = Vec::new();
         for pod in pods {
@@ -67,17 +69,24 @@ pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
                 answer => failures.push((pod.url(), answer)),
             }
         }
-        // Report the most informative failure. A pod that is down matters only if no pod answers.
+        // Report the most informative failure. A pod that is down, or has not joined yet, matters only if no other pod answers.
+        let has_joined = |reply: &Reply| reply.detail() != ASK_ANOTHER_POD;
         let weight = |(_, answer): &(String, Result<Reply, Broken>)| {
-            answer
-                .as_ref()
-                .ok()
-                .map(|reply| (reply.status == 409, is_transient(reply.status), reply.is_denied()))
+            let reply = answer.as_ref().ok()?;
+            Some((reply.status == 409, is_transient(reply.status), has_joined(reply), reply.is_denied()))
         };
         let (url, answer) = failures.into_iter().max_by_key(weight).context("no pod to ask")?;
         match answer {
             Ok(reply) if reply.status == 409 => return Err(fail::impossible(reply.detail()).into()),
-            Ok(reply) if is_transient(reply.status) && Instant::now() < until => {}
+            Ok(reply) if is_transient(reply.status) && Instant::now() < until => {
+                // The pod may only be starting, so the command is repeated.
+                if !has_joined(&reply) && !std::mem::replace(&mut has_warned, true) {
+                    say(&format!(
+                        "{url}: {ASK_ANOTHER_POD}\ntrying again for {} s",
+                        DECIDES_WITHIN.as_secs()
+                    ));
+                }
+            }
             Ok(reply) => return Err(fail::impossible(format!("{url}: {}", reply.detail())).into()),
             Err(broken) => {
                 let why = format!("no cluster at {url}: {broken}\nname a pod that lives with --url");

@@ -16,7 +16,7 @@ use kassa_api::problem::{Code, Problem};
 use kassa_api::{REQUEST_WAIT, health, outcome};
 use kassa_contract::level::Level;
 use kassa_contract::request::{NotReplaced, Op, Outcome, Refusal, Request, Scale};
-use kassa_contract::status::Status;
+use kassa_contract::status::{ASK_ANOTHER_POD, Status};
 use kassa_protocols::ids::{OpId, PodId};
 use kassa_runtime::Handle;
 use kassa_runtime::metrics::PodMetrics;
@@ -137,6 +137,11 @@ fn figures(handle: &Handle) -> Result<Arc<PodMetrics>, Problem> {
     }
 }
 
+/// Without this check, a pod whose event loop has not started would blame a missing majority.
+fn require_started(handle: &Handle) -> Result<(), Problem> {
+    handle.board().newest().map(drop).ok_or_else(|| Problem::new(Code::Unavailable, ASK_ANOTHER_POD))
+}
+
 /// Renders the metrics on another thread, so that a hung disk does not block health checks.
 async fn metrics(sources: Sources) -> Response {
     match tokio::task::spawn_blocking(move || sources.text()).await {
@@ -176,6 +181,7 @@ async fn scale(
         let why = "at cluster level 1, shards with 6 or more replicas cannot move: run `kassa upgrade` first";
         return Err(Problem::new(Code::NotScaled, why));
     }
+    require_started(&handle)?;
     let request = Request::new(Op::Scale(scale), OpId(rand::random()));
     let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
     info!(
@@ -209,6 +215,7 @@ fn pod_of(path: &str) -> Result<u8, Problem> {
 /// Gives up on a pod that died during a scale-down and will not return.
 async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result<Response, Problem> {
     let number = pod_of(&pod)?;
+    require_started(&handle)?;
     let request = Request::new(Op::Forget(PodId(number)), OpId(rand::random()));
     let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
     info!(pod = number, answered = code_of(&answer), "an operator gave up a pod");
@@ -221,6 +228,7 @@ pub(super) async fn replace(
     Path(pod): Path<String>,
 ) -> Result<Response, Problem> {
     let number = pod_of(&pod)?;
+    require_started(&handle)?;
     let answer = match replace_once_surveyed(&handle, PodId(number)).await {
         Outcome::Unknown => Err(Problem::new(
             Code::OutcomeUnknown,

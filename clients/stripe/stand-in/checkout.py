@@ -7,11 +7,26 @@ from typing import Any
 import payments
 from aiohttp import web
 from localstripe.errors import UserError
-from localstripe.resources import List, PaymentIntent, StripeObject, store
+from localstripe.resources import List, PaymentIntent, StripeObject, TaxRate, store
 from localstripe.server import get_post_data
 
 SECONDS_MIN, SECONDS_MAX = 30 * 60, 24 * 3600
 METHODS = ("pm_card_visa", "pm_card_visa_chargeDeclined", payments.DEBIT)
+
+
+def field_that_changes_amount(fields: dict[str, Any]) -> str | None:
+    """The stand-in's customer takes the first way of shipping, enters no promotion code, and changes no quantity."""
+    lines = fields["line_items"]
+    for option in (fields.get("shipping_options") or [])[:1]:
+        if str(option.get("shipping_rate_data", {}).get("fixed_amount", {}).get("amount")) != "0":
+            return "shipping_options"
+    has_tax = str((fields.get("automatic_tax") or {}).get("enabled")).lower() == "true"
+    if has_tax and any(line["price_data"].get("tax_behavior") != "inclusive" for line in lines):
+        return "automatic_tax"
+    rates = (TaxRate._api_retrieve(rate) for line in lines for rate in line.get("tax_rates") or [])
+    if any(rate.percentage and not rate.inclusive for rate in rates):
+        return "tax_rates"
+    return "discounts" if fields.get("discounts") else None
 
 
 class Session(StripeObject):  # type: ignore[misc]
@@ -29,6 +44,9 @@ class Session(StripeObject):  # type: ignore[misc]
             raise UserError(400, f"The stand-in needs success_url, and line_items with price_data: {error}") from error
         if fields.get("mode") != "payment":
             raise UserError(400, "The stand-in knows only the mode payment.")
+        if name := field_that_changes_amount(fields):
+            raise UserError(400, f"{name} would change the amount, which the stand-in cannot work out.")
+        options = payments.options_in(fields)
         if not SECONDS_MIN <= expires_at - now <= SECONDS_MAX:
             raise UserError(400, "expires_at must be between 30 minutes and 24 hours from now.")
         super().__init__()
@@ -40,7 +58,7 @@ class Session(StripeObject):  # type: ignore[misc]
         self.status = "open"
         # As at Stripe, the payment exists only once the customer tries to pay.
         self.payment_intent: str | None = None
-        self._payment_fields = fields.get("payment_intent_data", {})
+        self._payment_fields = {**fields.get("payment_intent_data", {}), "payment_method_options": options}
 
     @property
     def payment_status(self) -> str:
@@ -63,6 +81,14 @@ async def create(request: web.Request) -> web.Response:
 
 async def retrieve(request: web.Request) -> web.Response:
     return web.json_response(Session._api_retrieve(request.match_info["id"])._export())
+
+
+async def expire(request: web.Request) -> web.Response:
+    session = Session._api_retrieve(request.match_info["id"])
+    if session.status != "open":
+        raise UserError(400, f"The session's status is {session.status}, and must be open.")
+    session.status = "expired"
+    return web.json_response(session._export())
 
 
 async def list_sessions(request: web.Request) -> web.Response:
@@ -92,6 +118,7 @@ ROUTES = [
     web.post("/v1/checkout/sessions", create),
     web.get("/v1/checkout/sessions", list_sessions),
     web.get("/v1/checkout/sessions/{id}", retrieve),
+    web.post("/v1/checkout/sessions/{id}/expire", expire),
     # localstripe asks for a key on all other paths, and a browser has none.
     web.get("/_config/checkout/{id}", show_page),
     web.post("/_config/checkout/{id}", pay),

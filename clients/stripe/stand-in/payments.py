@@ -43,6 +43,19 @@ def without_unused(fields: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if name not in UNUSED_FIELDS}
 
 
+def capture_method_of_cards(options: Any) -> str:
+    """In `payment_method_options`. If it is set, it overrides the payment's own `capture_method` for cards."""
+    card = options.get("card") if isinstance(options, dict) else None
+    return str(card.get("capture_method", "")) if isinstance(card, dict) else ""
+
+
+def options_in(fields: dict[str, Any]) -> Any:
+    options = fields.get("payment_method_options") or {}
+    if capture_method_of_cards(options) not in ("", "manual"):
+        raise UserError(400, "payment_method_options.card.capture_method must be manual.")
+    return options
+
+
 def attach(intent: Any, card: str) -> None:
     method = "pm_card_visa" if card in (*TEST_CARDS, DEBIT) else card
     PaymentMethod._api_retrieve(method)
@@ -116,7 +129,7 @@ async def follow_stripes_rules(request: web.Request, handler: Handler) -> web.Re
 
 
 def patch_localstripe() -> None:
-    create = PaymentIntent._api_create
+    create, create_charge = PaymentIntent._api_create, PaymentIntent._create_charge
 
     def create_and_confirm(payment_method: str = "", **fields: Any) -> Any:
         amount, is_confirmed = int(fields.get("amount", 0)), str(fields.pop("confirm", "")).lower() == "true"
@@ -124,14 +137,28 @@ def patch_localstripe() -> None:
             raise UserError(400, "The amount is below the minimum.", {"code": "amount_too_small"})
         if fields.get("currency") == "isk" and amount % 100 and "units" not in broken:
             raise UserError(400, "An amount in ISK must be divisible by 100.")
+        options = options_in(fields)
         intent = create(**without_unused(fields))
+        intent.payment_method_options = options
         if is_confirmed:
             confirm(intent, payment_method)
         elif payment_method:
             attach(intent, payment_method)
         return intent
 
+    def charge_or_authorize(intent: Any, on_failure_now: Callable[[], None]) -> None:
+        is_card = PaymentMethod._api_retrieve(intent.payment_method).type == "card"
+        own_method = intent.capture_method
+        # localstripe reads only this field. At Stripe, the option leaves the field as it is.
+        if is_card and capture_method_of_cards(getattr(intent, "payment_method_options", None)):
+            intent.capture_method = "manual"
+        try:
+            create_charge(intent, on_failure_now)
+        finally:
+            intent.capture_method = own_method
+
     PaymentIntent._api_create = staticmethod(create_and_confirm)
+    PaymentIntent._create_charge = charge_or_authorize
     # localstripe's own events must heed the broken rules too.
     resources.schedule_webhook = publish
     PaymentIntent.amount_received = property(

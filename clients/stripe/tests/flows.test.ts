@@ -102,6 +102,49 @@ test("the stand-in takes a payment that is confirmed later, also after a decline
   assert.equal((data[0]!.data.object as Stripe.PaymentIntent).id, id);
 });
 
+test("the stand-in refuses a session whose amount it would get wrong, and takes those that cost nothing more", async () => {
+  const shipping = (amount: number) => ({
+    shipping_options: [
+      { shipping_rate_data: { display_name: "Post", type: "fixed_amount", fixed_amount: { amount, currency: "eur" } } },
+    ] satisfies Stripe.Checkout.SessionCreateParams.ShippingOption[],
+  });
+  for (const changes of [shipping(495), { automatic_tax: { enabled: true } }, { discounts: [{ coupon: "half" }] }]) {
+    await assert.rejects(checkOut(changes), RegExp(`${Object.keys(changes)} would change the amount`));
+  }
+  const payment = await checkOut({ ...shipping(0), automatic_tax: { enabled: false }, allow_promotion_codes: true });
+  assert.equal((await stripe.paymentIntents.retrieve(payment)).amount_received, 800);
+});
+
+describe("manual capture for cards only", () => {
+  const FOR_CARDS = { ...AUTOMATIC, payment_method_options: { card: { capture_method: "manual" } } } as const;
+
+  test("cancels a second card payment, and leaves a debit at Checkout as it is", async () => {
+    const { order } = await placeHold();
+    const [first, second] = [await authorize(order, FOR_CARDS), await authorize(order, FOR_CARDS)];
+    for (const payment of [first, second]) assert.deepEqual(await settle(payment), []);
+    assert.deepEqual([await statusOf(first), await statusOf(second)], ["succeeded", "canceled"]);
+    const debit = await checkOut({ payment_method_options: FOR_CARDS.payment_method_options }, DEBIT.payment_method);
+    assert.equal(await statusOf(debit), "processing");
+  });
+
+  test("lists a declined capture whose answer is lost", async (t) => {
+    const { order } = await placeHold();
+    const payment = await authorize(order, FOR_CARDS);
+    const authorized = await stripe.paymentIntents.retrieve(payment);
+    assert.deepEqual([authorized.status, authorized.capture_method], ["requires_capture", "automatic"]);
+    t.mock.method(cards.stripe.paymentIntents, "capture", () => {
+      const declined = { ...authorized, status: "requires_payment_method" };
+      t.mock.method(cards.stripe.paymentIntents, "retrieve", async () => declined);
+      return Promise.reject(new Stripe.errors.StripeConnectionError({ message: "The answer is lost." }));
+    });
+    await assert.rejects(cards.settle(payment), /answer is lost/);
+    const { outcome, matters } = await cards.settle(payment);
+    assert.deepEqual([outcome, matters.map(({ kind }) => kind)], ["needs_staff", ["card_not_charged"]]);
+    assert.match(matters[0]!.next_step, /^Do not ship this order.*cancel the order's units/);
+    assert.deepEqual([await stateOf(order), await statusOf(payment)], ["paid", "requires_capture"]);
+  });
+});
+
 describe("a charge whose ref is only on its Checkout Session", () => {
   test("is listed, and is settled only once staff have added the ref", async () => {
     for (const place of ["metadata", "client_reference_id"]) {
@@ -236,7 +279,7 @@ describe("money that the customer already has", () => {
     assert.match(Object.keys((await stripe.paymentIntents.retrieve(payment)).metadata).join(), /kassa_blocked_/);
     assert.match(await textOf(payment), /as refund "old". If so, void that refund and do not pay it again/);
     const { next_step } = (await cards.settle(payment)).matters[0]!;
-    assert.match(next_step, /^If re_\w+ at Stripe is this same money, only void the refund, and pay nothing/);
+    assert.match(next_step, /^If re_\w+ at Stripe is this same money, only void refund "old", and pay nothing/);
     await voidRefund(order, "old");
     assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["voided", "5"]]);
     await refund(order, "second", RETURN);

@@ -98,7 +98,7 @@ describe("a payment", () => {
   test("that charges a paid order again is to be refunded, and no other stray is kept beside another payment", async () => {
     const { order } = await sell();
     const second = await authorize(order, { capture_method: "automatic" });
-    assert.match(await textOf(second), /has succeeded, the customer has paid twice: refund this payment at Stripe/);
+    assert.match(await textOf(second), RegExp(`has succeeded, the customer has paid twice: refund ${second} `));
     const unknown = await authorize(order, { metadata: { kassa_order: "A".repeat(order.ref.length) } });
     assert.match(await textOf(unknown), /gets the goods, and no other payment pays for them, capture/);
   });
@@ -374,7 +374,7 @@ describe("a refund in kassa", () => {
     await settle(payment);
     await topUp(customer, "-5");
     await failRefund((await refundsAtStripe(payment))[0]!);
-    assert.match(await textOf(payment), /Top up the wallet's part of 2, void the refund, refund 10 /);
+    assert.match(await textOf(payment), /part of 2 with "Adjust wallet".* void refund "\w+", and refund 10 /);
     await topUp(customer, "2");
     assert.deepEqual(await settle(payment), ["refund_unpaid 8"]);
     await voidRefund(order, "all");

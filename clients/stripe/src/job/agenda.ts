@@ -194,7 +194,7 @@ export class Agenda {
       kind: "stuck",
       problem: `Settling fails again and again, so a capture or a refund may be waiting. The last error is ${quote(messageOf(error))}.`,
       nextStep:
-        "Remove the cause. Repay nothing by hand, because the tries go on. Ship only if Stripe shows that the payment has succeeded.",
+        "Repay nothing by hand, because the tries go on. Ship only if Stripe shows that the payment has succeeded. Ask whoever runs the worker to remove the cause.",
     };
     const { kassa } = this.#systems;
     const [ref, payment] = subject.startsWith(ORDER) ? [subject.slice(ORDER.length), null] : [null, subject];

@@ -28,7 +28,7 @@ const LESS_REPAID = "less what the customer has got in another way";
 const DISMISS_IF_LESS = "If that leaves less or nothing to refund, dismiss this matter afterwards.";
 const STEP_FOR_SEVERAL =
   "The order may have several debts, whose amounts may overlap. First end its matters of other kinds. " +
-  "Then add up all that the customer should get back for this order. Deduct the order's `refunded`, and what the customer has got outside the order. " +
+  "Then add up all that the customer should get back for this order. Deduct what the order shows as refunded, and what the customer has got outside the order. " +
   "Refund the rest once, without lines, and with its tax. Then dismiss the order's refund_owed and units_owed.";
 
 /** A record's amounts before any void. */
@@ -127,10 +127,11 @@ function unpaid(books: Books, debt: Debt, record: Refund): Matter {
   const again = `refund ${amount} with a tax of ${tax} again, without lines, ${LESS_REPAID}`;
   const steps =
     wallet_amount === "0"
-      ? `Void the refund. Then ${again}.`
-      : `Top up the wallet's part of ${wallet_amount}, void the refund, ${again}, and take the top-up back.`;
+      ? `Void refund ${quote(id)}. Then ${again}.`
+      : `Add the wallet's part of ${wallet_amount} with "Adjust wallet" on the customer's page. Then void refund ${quote(id)}, and ${again}. Then subtract that part from the wallet again.`;
   const same = mayHavePaid(books, record).join(" or ");
-  const ifSame = same && `If ${same} at Stripe is this same money, only void the refund, and pay nothing. If not: `;
+  const ifSame =
+    same && `If ${same} at Stripe is this same money, only void refund ${quote(id)}, and pay nothing. If not: `;
   return matterIn(books, books.toStripe(external_amount), {
     kind: "refund_unpaid",
     about: id,
@@ -223,7 +224,7 @@ function* lostDebts(books: Books): Generator<Matter> {
       nextStep: `${caution}Refund it again, ${LESS_REPAID}. Then dismiss this matter.`,
       circumstances,
     };
-    yield matterOfOrder(books.order, books.payment.id, amount, finding, figuresInBooks(books));
+    yield matterOfOrder(books.order, books.payment.id, amount, finding, figuresInBooks(books), true);
   }
 }
 
@@ -239,5 +240,5 @@ export const refundPending = ({ id, status }: Stripe.Refund): Finding => ({
   kind: "refund_pending",
   about: id,
   problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which asks for an action"}.`,
-  nextStep: "See to that in Stripe's dashboard. Repay nothing by hand, because Stripe may still pay this refund.",
+  nextStep: `Repay nothing by hand, because Stripe may still pay this refund. In Stripe's dashboard, ${status === "pending" ? "top up the balance" : `open ${id}, and do what it asks for`}.`,
 });

@@ -11,6 +11,9 @@ import { withdrawalsOf } from "./withdrawals.js";
 export const REST_OF_VALUE =
   'an "amount" of their value less what this money has paid for them ("0" if it covers them)';
 
+/** How staff make a settled refund in the office. */
+export const AS_SETTLED = 'as settled, with "Record chargeback"';
+
 export function* goodsMatters(books: Books): Generator<Matter> {
   const { fulfilment, refunds: records, refunded, total } = books.order;
   // After a restore, staff record our own lost refunds as settled, and the units of those may be committed again.
@@ -30,7 +33,7 @@ export function* goodsMatters(books: Books): Generator<Matter> {
       kind: "tax_unknown",
       about: id,
       problem: `The order has several rates of tax. The settled refund ${quote(id)} is recorded with their average, a tax of ${tax}.`,
-      nextStep: `Void that refund, and record it again as settled, with the amount ${amount}, the reference ${reference}, and its lines or its tax. If the average is right, dismiss this matter.`,
+      nextStep: `Unless the average is right, void refund ${quote(id)}, and record it again ${AS_SETTLED}: enter the amount ${amount}, the reference ${reference}, and its lines or its tax. If the average is right, dismiss this matter.`,
     });
   }
 }

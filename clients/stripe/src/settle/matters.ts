@@ -40,6 +40,11 @@ export interface Matter {
   next_step: string;
   /** As they were when the matter was last found. A matter that kassa-stripe 0.5.0 has listed lacks them. */
   figures?: Figures;
+  /**
+   * Whether Stripe has charged this payment, and the order counts it as its payment. Only then should the two sides of `figures`
+   * agree. Null if that is uncertain. A matter that kassa-stripe 0.6.0 or older has listed lacks the field.
+   */
+  has_paid_order?: boolean | null;
 }
 
 export interface Finding {
@@ -51,7 +56,7 @@ export interface Finding {
   circumstances?: unknown;
 }
 
-type Place = Pick<Matter, "order" | "payment" | "amount" | "currency" | "figures">;
+type Place = Pick<Matter, "order" | "payment" | "amount" | "currency" | "figures" | "has_paid_order">;
 
 export function matterAt(place: Place, { kind, about, problem, nextStep, circumstances }: Finding): Matter {
   const identity = JSON.stringify([kind, place.order?.ref, place.payment, about, place.amount, circumstances]);
@@ -65,11 +70,12 @@ export function matterOfOrder(
   amount: string,
   finding: Finding,
   atStripe: Figures["stripe"] = null,
+  has_paid_order: boolean | null = null,
 ): Matter {
   const { ref, customer, id, currency } = order;
   const figures = { stripe: atStripe, kassa: figuresOfOrder(order) };
-  return matterAt({ order: { ref, customer, id }, payment, amount, currency, figures }, finding);
+  return matterAt({ order: { ref, customer, id }, payment, amount, currency, figures, has_paid_order }, finding);
 }
 
 export const matterIn = (books: Books, amount: number, finding: Finding): Matter =>
-  matterOfOrder(books.order, books.payment.id, books.toKassa(amount), finding, figuresInBooks(books));
+  matterOfOrder(books.order, books.payment.id, books.toKassa(amount), finding, figuresInBooks(books), true);

@@ -5,7 +5,7 @@ import { hasFailed, kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
 import { doublesOf, isLeftToStaff } from "./corrections.js";
-import { REST_OF_VALUE } from "./goods.js";
+import { AS_SETTLED, REST_OF_VALUE } from "./goods.js";
 import { type Matter, matterIn } from "./matters.js";
 import { dueToCard } from "./shortfall.js";
 import { type Withdrawal, withdrawalsOf } from "./withdrawals.js";
@@ -32,10 +32,10 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
       about: label,
       problem: `Stripe has paid ${books.format(paid)} as ${refunds.join(" and ")} for refund ${quote(label)}, but the order records ${books.format(recorded)}.`,
       nextStep:
-        "Void any refund that misstates or repeats this money. Then record what the card got as a settled refund, " +
-        "with Stripe's id (re_…) as its reference. " +
-        `If it was for units, cancel or return those with ${REST_OF_VALUE}: the default pays again. ` +
-        "Until the order has all that the card got, no further refund of it is paid.",
+        "Until the order has all that the card got, no further refund of it is paid. " +
+        `Void any refund that misstates or repeats this money. Then record what the card got ${AS_SETTLED}, ` +
+        `under the reference ${refunds.join(" or ")}. ` +
+        `If it was for units, cancel or return those with ${REST_OF_VALUE}: the default pays again.`,
     });
   }
   for (const { id, settled_amount } of books.order.refunds.filter((record) => books.isUnexplained(record))) {
@@ -43,8 +43,7 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
       kind: "refund_mismatch",
       about: id,
       problem: `The settled refund ${quote(id)} names no refund or dispute of this payment, so its money may be recorded twice.`,
-      nextStep:
-        "If the money left through this payment, void this refund. If it left in another way, dismiss this matter.",
+      nextStep: `If the money left through payment ${books.payment.id}, void refund ${quote(id)}. If it left in another way, dismiss this matter.`,
     });
   }
   yield* unrecordedWithdrawals(books);
@@ -59,7 +58,7 @@ function* unrecordedWithdrawals(books: Books): Generator<Matter> {
         kind: "dispute_partly_won",
         about: id,
         problem: `A part of dispute ${id} has come back, in another currency. About ${books.format(estimate)} stay withdrawn, and the order records ${books.format(amount - missing)}.`,
-        nextStep: `Look up the exact amount at Stripe. If the order has that amount, dismiss this matter. Otherwise void the dispute's settled refunds, and record the amount as settled, with the reference ${id}.`,
+        nextStep: `Look up the exact amount of ${id} at Stripe. Unless the order has that amount, void the dispute's settled refunds, and record the amount ${AS_SETTLED}, under the reference ${id}. If the order has it, dismiss this matter.`,
       });
     } else if (missing > 0) {
       yield matterIn(books, missing, {
@@ -80,15 +79,15 @@ export function mayHavePaid(books: Books, record: Refund): string[] {
 }
 
 function stepForUnrecorded(books: Books, withdrawal: Withdrawal): string {
-  const record = `the amount as a settled refund, with the reference ${withdrawal.id}`;
+  const record = `the amount ${AS_SETTLED}, under the reference ${withdrawal.id}`;
   if (isLeftToStaff(books, withdrawal.id)) return `Staff have voided its record. Record ${record}.`;
   const doubles = doublesOf(books, withdrawal).map(({ id }) => quote(id));
   if (doubles.length === 0) {
     return "The order has no room for it. Void any of its refunds that is listed as refund_unpaid. If there is none, book the amount elsewhere, and dismiss this matter.";
   }
   return (
+    "Until this is put right, no further refund of the order is paid. " +
     `The order may already count this money, as refund ${doubles.join(" or ")}. If so, void that refund and do not pay it again: ${withdrawal.id} is then recorded by itself. ` +
-    `If it is other money, record ${record}. ` +
-    "Until then, no further refund of the order is paid."
+    `If it is other money, record ${record}.`
   );
 }

@@ -6,6 +6,7 @@ import { findPayment } from "../stripe.js";
 import { quote } from "../text.js";
 import { isForeign, isOurs, type Systems } from "./books.js";
 import { readFigures } from "./figures.js";
+import { AS_SETTLED } from "./goods.js";
 import { type Finding, type Matter, matterOfOrder } from "./matters.js";
 
 /** `ref` may be any text that somebody has put into a payment's metadata. */
@@ -33,9 +34,9 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
     problem: `The order is paid in kassa, but its payment is not found, so its refunds wait. ${whyUnknown(systems, order, payment)}`,
     nextStep:
       "Do not ship until you know that the order's money has come. " +
-      "First check the worker's settings and the payment's metadata, and restart the worker: the waiting refunds may then be paid. " +
       "Pay nothing by hand unless this matter stays and Stripe has not paid that money. " +
-      "Before you pay a refund by hand, void it and record it again as settled, so that it is never sent. " +
+      `Ask whoever runs the worker to check its settings${payment ? ` and the metadata of ${payment.id}` : ""}, and to restart it: the waiting refunds may then be paid. ` +
+      `Before you pay a refund by hand, void it and record it again ${AS_SETTLED}, so that it is never sent. ` +
       "If such orders are not paid through Stripe, narrow KASSA_STRIPE_ORDERS.",
     circumstances: refunded,
   };

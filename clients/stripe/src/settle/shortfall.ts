@@ -50,7 +50,7 @@ export function* shortfallMatters(books: Books): Generator<Matter> {
       nextStep:
         rest > 0
           ? "Do not ship units that are not paid for. Cancel them at their full price, which pays nothing of this amount to the card. Or collect the amount or write it off, unless that is done, and dismiss this matter."
-          : "Pay back the difference outside this payment, unless that is done, and dismiss this matter. A refund of this payment at Stripe would count against the order, and lower its later refunds.",
+          : "A refund of this payment at Stripe would count against the order, and lower its later refunds. So pay back the difference outside this payment, unless that is done, and dismiss this matter.",
     });
   }
   for (const [{ id, external_amount }, share] of shares) {
@@ -60,8 +60,8 @@ export function* shortfallMatters(books: Books): Generator<Matter> {
       about: id,
       problem: `${books.format(share)} of refund ${quote(id)} are held back, because the card was never charged that amount.`,
       nextStep:
-        "The customer still has this money, so dismiss this matter. " +
-        "Only if you have collected the amount in another way, or have cancelled the unpaid units for less than their price, first return it outside this payment.",
+        "Unless you have collected the amount in another way, or have cancelled the unpaid units for less than their price, the customer still has this money: dismiss this matter. " +
+        "In those two cases, first return the money outside this payment.",
     });
   }
 }

@@ -2,8 +2,8 @@
 
 import type { Order } from "kassa-client/exact";
 import type Stripe from "stripe";
-import { fromStripeAmount, isSupported } from "../currencies.js";
-import { hasFailed } from "../stripe.js";
+import { fromStripeAmount, isSupported, toStripeAmount } from "../currencies.js";
+import { hasFailed, isPaymentId } from "../stripe.js";
 import { quote } from "../text.js";
 import { listDisputes, listRefunds, sum } from "./books.js";
 import { refundPending, waitsForStaff } from "./debts.js";
@@ -27,7 +27,7 @@ export async function strayPayment(
   if (!isCharged && payment.status !== "requires_capture") return { outcome: "open", matters: [] };
   const refunds = isCharged ? await listRefunds(stripe, payment.id) : [];
   const refunded = sum(refunds.filter((refund) => !hasFailed(refund)).map(({ amount }) => amount));
-  const kept = (isCharged ? payment.amount_received : payment.amount) - refunded;
+  const kept = amountOf(payment) - refunded;
   const disputes = isCharged ? (await listDisputes(stripe, payment.id)).filter((it) => withheldBy(it) > 0) : [];
   // A customer can dispute money that was already refunded.
   const atStake = Math.max(kept, sum(disputes.map(({ amount }) => amount)));
@@ -46,6 +46,7 @@ export async function strayPayment(
     amount: isSupported(currency) ? fromStripeAmount(amount, currency) : null,
     currency,
     figures,
+    has_paid_order: isCharged && mayHavePaid(payment, order) ? null : false,
   });
   const pending = refunds.filter(waitsForStaff).map((it) => matterAt(placeOf(it.amount), refundPending(it)));
   if (atStake <= 0) return { outcome: "canceled", matters: pending };
@@ -58,35 +59,76 @@ export async function strayPayment(
   const unpaid = failed.map((id) => ` Refund ${id} has failed: the customer may still be owed its amount.`).join("");
   const mayAwaitCharge = !isCharged && order?.state === "paid" && [null, payment.id].includes(order.reference);
   const caution = mayAwaitCharge ? "Do not ship before the order's money has come. " : "";
+  const isWrongAmount = order?.state === "held" && !hasAmountOf(order, payment);
+  const why = [obstacle?.why, (!obstacle || isWrongAmount) && whyStray(payment, order)]
+    .filter(Boolean)
+    .join(". Also, ");
   const matter = matterAt(placeOf(atStake), {
     kind: "charge_mismatch",
-    problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${obstacle?.why ?? whyStray(payment, order)}.${disputed}${unpaid}`,
+    problem: `The card is ${isCharged ? "charged" : "authorized"}, but ${why}.${disputed}${unpaid}`,
     nextStep: disputed
-      ? "Answer the dispute at Stripe, and refund nothing meanwhile. If it is lost, book the loss outside kassa, repay any rest that the customer is owed, and only then dismiss this matter."
+      ? `Refund nothing while the dispute is open. Answer ${disputes.map(({ id }) => id).join(" and ")} in Stripe's dashboard. If the dispute is lost, book the loss outside kassa, repay any rest that the customer is owed, and only then dismiss this matter.`
       : caution + (obstacle?.step ?? stepForStray(payment, order)),
     circumstances: [isCharged, order?.state, disputes.map(withheldBy), failed],
   });
   return { outcome: "needs_staff", matters: [matter, ...pending] };
 }
 
-export function stepForStray({ id, status, currency }: Stripe.PaymentIntent, order: Order | undefined): string {
-  const [keep, undo] = status === "succeeded" ? ["", "refund"] : ["capture the payment at Stripe and ", "cancel"];
-  if (order?.state === "held" && order.currency === currency.toUpperCase()) {
-    return `If the amount is right, capture the order with the reference ${id}. Otherwise ${undo} the payment at Stripe.`;
+/** Whether a charge may stand for the order's payment, although the package cannot settle the two. */
+function mayHavePaid({ id }: Stripe.PaymentIntent, order: Order | undefined): boolean {
+  if (!order) return true;
+  // The shop may have captured the order under another name of this payment, such as that of its Checkout Session.
+  return order.state === "paid" && (order.reference === id || !isPaymentId(order.reference ?? ""));
+}
+
+/** Whether the payment is for the amount and the currency that the order asks for. */
+export function hasAmountOf(order: Order, payment: Stripe.PaymentIntent): boolean {
+  const currency = payment.currency.toUpperCase();
+  if (currency !== order.currency || !isSupported(currency)) return false;
+  return amountOf(payment) === toStripeAmount(order.external_amount, currency);
+}
+
+const amountOf = ({ status, amount, amount_received }: Stripe.PaymentIntent) =>
+  status === "succeeded" ? amount_received : amount;
+
+/** Conditions come first, and then the usual action. A dismissal cannot be undone, so it comes last unless it is that action. */
+export function stepForStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {
+  const { id, status } = payment;
+  const undo = `${status === "succeeded" ? "refund" : "cancel"} ${id} in Stripe's dashboard`;
+  const capture = status === "succeeded" ? "" : `capture ${id} in Stripe's dashboard, and `;
+  const keep = `If the customer gets the goods, and no other payment pays for them, ${capture}dismiss this matter: no refund in kassa will reach this card.`;
+  const undoOrKeep = `the customer gets the goods for this payment, ${undo}. ${keep}`;
+  if (!order) {
+    const advice = "KASSA_STRIPE_CLUSTER and metadata.kassa_cluster keep such payments off the list";
+    return `If another cluster has the order, dismiss this matter and do no more: ${advice}. Otherwise, unless ${undoOrKeep}`;
   }
-  const step = `If the customer gets the goods, and no other payment pays for them, ${keep}dismiss this matter: no refund in kassa will reach this card. Otherwise ${undo} the payment at Stripe.`;
-  if (!order)
-    return `If another cluster has the order, dismiss this matter and do no more: KASSA_STRIPE_CLUSTER and metadata.kassa_cluster keep such payments off the list. ${step}`;
-  if (order.reference === null || order.reference === id) return step;
-  return `If ${quote(order.reference)} has succeeded, the customer has paid twice: ${undo} this payment at Stripe, and nothing in kassa. If not: ${step}`;
+  if (order.state === "held") {
+    return `The order is not paid, so ship nothing, and ${undo}. The customer can pay again until the order's hold ends.`;
+  }
+  if (order.state !== "paid") return `Unless ${undoOrKeep}`;
+  const keepOrUndo = `${keep} Otherwise ${undo}.`;
+  if (order.reference === null || order.reference === id) return keepOrUndo;
+  const isOther = isPaymentId(order.reference) ? "" : "is another payment and ";
+  return `If ${quote(order.reference)} ${isOther}has succeeded, the customer has paid twice: ${undo}, and nothing in kassa. If not: ${keepOrUndo}`;
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {
   if (!order)
     return "kassa does not have its order. The order may be lost in a restore, or be in another cluster, which then owns this payment";
   if (order.replaced_by) return `the order was replaced by ${quote(order.replaced_by)}`;
+  if (order.state === "held") {
+    if (!hasAmountOf(order, payment)) return amountsDiffer(payment, order);
+    return "the payment has a refund or a dispute, so the order stays unpaid";
+  }
   if (order.state !== "paid") return `the order is ${order.state}`;
   if (order.reference === null) return "the order was captured without a reference, perhaps for this payment";
   if (order.reference === payment.id) return "the order has another currency";
   return `the order was paid by ${quote(order.reference)}`;
+}
+
+function amountsDiffer(payment: Stripe.PaymentIntent, order: Order): string {
+  const currency = payment.currency.toUpperCase();
+  if (!isSupported(currency)) return `kassa-stripe cannot settle payments in ${currency}`;
+  const asked = `${order.external_amount} ${order.currency ?? "in the shop's own currency"}`;
+  return `the amounts differ: the payment is ${fromStripeAmount(amountOf(payment), currency)} ${currency}, and the order asks for ${asked}`;
 }

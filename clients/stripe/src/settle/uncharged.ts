@@ -28,7 +28,7 @@ export function awaitedCharge(order: Order, payment: Stripe.PaymentIntent, error
     error !== undefined
       ? [
           `The last try has failed with ${quote(error)}`,
-          "Remove the cause, such as a key that cannot write. The tries go on.",
+          "Ask whoever runs the worker to remove the cause, such as a key that cannot write. The tries go on.",
         ]
       : status === "processing"
         ? [
@@ -45,7 +45,9 @@ export function awaitedCharge(order: Order, payment: Stripe.PaymentIntent, error
     nextStep: `Do not ship this order. ${step}`,
     circumstances: status,
   };
-  return [matterOfOrder(order, id, owed, finding, figuresAtStripe(order, payment)), ...unpaid];
+  // A capture whose answer is lost may have charged the card.
+  const hasPaid = error === undefined ? false : null;
+  return [matterOfOrder(order, id, owed, finding, figuresAtStripe(order, payment), hasPaid), ...unpaid];
 }
 
 const figuresAtStripe = (order: Order, payment: Stripe.PaymentIntent) =>
@@ -75,10 +77,10 @@ function* unchargedMatters(order: Order, payment: Stripe.PaymentIntent): Generat
       kind: "card_not_charged",
       problem: "The card could not be charged, and the customer has got goods or store credit from this order.",
       nextStep:
-        "Collect the amount, unless that is done, or write it off with a refund to the card, which pays nothing. Then dismiss this matter. " +
-        "Whoever voids a shipment of this order later must pay back what was collected for it: no matter will say so.",
+        "Whoever voids a shipment of this order later must pay back what was collected for it: no matter will say so. " +
+        "Collect the amount, unless that is done, or write it off with a refund in the office, which pays nothing to this card. Then dismiss this matter.",
     };
-    yield matterOfOrder(order, payment.id, owed, finding, figuresAtStripe(order, payment));
+    yield matterOfOrder(order, payment.id, owed, finding, figuresAtStripe(order, payment), false);
   }
   yield* refundsWithoutCard(order, payment);
 }
@@ -93,6 +95,6 @@ function* refundsWithoutCard(order: Order, payment: Stripe.PaymentIntent): Gener
       nextStep:
         "If the order's amount was collected in another way, repay this refund there, unless that is done or the refund is a write-off. Then dismiss this matter.",
     };
-    yield matterOfOrder(order, payment.id, external_amount, finding, figuresAtStripe(order, payment));
+    yield matterOfOrder(order, payment.id, external_amount, finding, figuresAtStripe(order, payment), false);
   }
 }

@@ -8,7 +8,7 @@ import { isForeign, isOurs, type Systems } from "./books.js";
 import { logOnce } from "./notices.js";
 import { findOrder } from "./orders.js";
 import { ignored, type Settlement } from "./outcomes.js";
-import { type Obstacle, stepForStray, strayPayment } from "./strays.js";
+import { hasAmountOf, type Obstacle, stepForStray, strayPayment } from "./strays.js";
 
 /** Far more changes of one basket than a customer makes. Each costs a read. */
 const REPLACEMENTS_MAX = 100;
@@ -22,16 +22,10 @@ export async function paymentWithoutRef(systems: Systems, payment: Stripe.Paymen
   const order = ref && !isForeign(systems, session.metadata) ? await findOrder(systems.kassa, ref) : undefined;
   if (!order) return ignored();
   if (!isOurs(systems, order)) return paymentWithoutTag(systems, payment, order);
-  const link = `At Stripe, add kassa_order with the value ${order.ref} to the payment's metadata.`;
-  const step = stepForStray(payment, order);
+  const link = `In Stripe's dashboard, add kassa_order with the value ${order.ref} to the metadata of ${payment.id}. Then ask whoever runs the worker to restart it.`;
   return listUnlinked(systems, payment, order, {
     why: "only its Checkout Session has the order's ref: the shop must set payment_intent_data.metadata.kassa_order",
-    step:
-      order.reference === payment.id
-        ? `${link} Then restart the worker.`
-        : order.state === "held"
-          ? `${link} ${step}`
-          : step,
+    step: order.reference === payment.id || couldPay(payment, order) ? link : stepForStray(payment, order),
   });
 }
 
@@ -42,16 +36,18 @@ export async function paymentWithoutTag(
   order: Order,
 ): Promise<Settlement> {
   if (!LISTED_STATUSES.includes(payment.status) || !(await replacesOurs(systems, order))) return ignored();
-  const capture = payment.status === "succeeded" ? "" : "capture the payment at Stripe too, and ";
+  const capture = payment.status === "succeeded" ? "" : ` Then capture ${payment.id} in Stripe's dashboard.`;
   const byHand =
-    order.state === "held"
-      ? ` If you capture the order, ${capture}pay its refunds at Stripe by hand: none will reach this card by itself.`
-      : "";
+    `If Stripe shows a refund of ${payment.id}, ship nothing, and refund the rest there. ` +
+    `Otherwise, before the hold ends, ask the shop's developers to capture the order with the reference ${payment.id}, which the office cannot do.${capture} ` +
+    "If the order is refunded later, pay its refunds at Stripe by hand: none will reach this card by itself.";
   return listUnlinked(systems, payment, order, {
     why: "its order lacks the metadata of KASSA_STRIPE_ORDERS, which the hold that it replaces had, so the worker leaves the order alone",
-    step: stepForStray(payment, order) + byHand,
+    step: couldPay(payment, order) ? byHand : stepForStray(payment, order),
   });
 }
+
+const couldPay = (payment: Stripe.PaymentIntent, order: Order) => order.state === "held" && hasAmountOf(order, payment);
 
 async function listUnlinked(
   { stripe }: Systems,

@@ -24,6 +24,9 @@ const TITLES: Record<MatterKind, string> = {
   stuck: "The worker cannot finish this payment",
 };
 
+const HAS_NOT_PAID = "This payment has not paid the order.";
+const MAY_HAVE_PAID = "It is uncertain whether this payment has paid the order. Look the order up in the office.";
+
 const STYLE = `
 :root { color-scheme: light dark; font: 16px/1.45 system-ui, sans-serif; }
 body { max-width: 46rem; margin: 0 auto; padding: 1rem; overflow-wrap: anywhere; }
@@ -87,7 +90,7 @@ export function listPage({ matters, health, page: wanted, token, notice }: List)
   const link = (to: number, label: string) =>
     to >= 1 && to <= pages ? html`<a href="?page=${to}">${label}</a>` : html`<span></span>`;
   const count = matters.length === 1 ? "1 matter" : `${matters.length} matters, oldest first`;
-  const summary = `${count}. Most leave the list by themselves once they are put right. Dismiss only hides a matter, moves no money, and cannot be undone.`;
+  const summary = `${count}. Take each step in the office, on the order's page, unless the step names Stripe or another place. Most matters leave the list by themselves once they are put right. Dismiss only hides a matter, moves no money, and cannot be undone.`;
   return layout(html`<header><h1>Payments that need a person</h1>${button("sign-out", "", "Sign out")}</header>
     ${noticeOf(notice)}
     ${noticeOf(health.failing.length > 0 && `This list may be out of date: the worker cannot ${health.failing.join(", or ")}. Tell whoever runs it.`)}
@@ -117,7 +120,7 @@ function describe(matter: ListedMatter): Html {
 /** A row of a sum: its label, its sign and its amount. */
 type Term = [label: string, sign: 1 | -1, amount: string];
 
-function figuresOf({ figures, currency }: ListedMatter): Html {
+function figuresOf({ figures, currency, has_paid_order }: ListedMatter): Html {
   if (!figures)
     return html`<p>The worker has no figures for this matter. Look them up in the office and at Stripe.</p>`;
   const { stripe, kassa } = figures;
@@ -136,9 +139,10 @@ function figuresOf({ figures, currency }: ListedMatter): Html {
       ["Refunded to the wallet", 1, kassa.wallet.refunded],
     );
   }
-  // The order may be unpaid, or paid by another payment, so its sum does not say what the shop has got.
+  // The order's sum would look like this payment's counterpart.
+  const verdict = has_paid_order ? undefined : has_paid_order === false ? HAS_NOT_PAID : MAY_HAVE_PAID;
   return html`<div class="figures">${tableOf("At Stripe", atStripe, "Kept from the card", currency)}
-    ${tableOf("In kassa", inKassa, "The card's part", currency)}</div>`;
+    ${verdict ? html`<p><strong>In kassa</strong><br>${verdict}</p>` : tableOf("In kassa", inKassa, "The card's part", currency)}</div>`;
 }
 
 function tableOf(caption: string, terms: Term[] | null, result: string, currency: string | null): Html {

@@ -102,6 +102,8 @@ function refundSteps(order: Order, refund: Refund, entries: Entry[]): Step[] {
       settled_amount !== "0" && "Already given back by the provider",
       refund.reference && `Provider's reference: ${isolate(refund.reference)}`,
       refund.reason && `Reason: ${isolate(refund.reason)}`,
+      // The list of kassa-stripe names a refund by its id.
+      `Id: ${isolate(refund.id)}`,
     ),
   };
   if (!voided) return [{ ...step, controls }];

@@ -96,7 +96,7 @@ export function stepForStray(payment: Stripe.PaymentIntent, order: Order | undef
   const { id, status } = payment;
   const undo = `${status === "succeeded" ? "refund" : "cancel"} ${id} in Stripe's dashboard`;
   const capture = status === "succeeded" ? "" : `capture ${id} in Stripe's dashboard, and `;
-  const keep = `If the customer gets the goods, and no other payment pays for them, ${capture}dismiss this matter: no refund in kassa will reach this card.`;
+  const keep = `If the customer gets the goods, and no other payment pays for them, ${capture}dismiss this matter. Make any later refund at Stripe, since none from kassa will reach this card.`;
   const undoOrKeep = `the customer gets the goods for this payment, ${undo}. ${keep}`;
   if (!order) {
     const advice = "KASSA_STRIPE_CLUSTER and metadata.kassa_cluster keep such payments off the list";
@@ -106,10 +106,11 @@ export function stepForStray(payment: Stripe.PaymentIntent, order: Order | undef
     return `The order is not paid, so ship nothing, and ${undo}. The customer can pay again until the order's hold ends.`;
   }
   if (order.state !== "paid") return `Unless ${undoOrKeep}`;
-  const keepOrUndo = `${keep} Otherwise ${undo}.`;
-  if (order.reference === null || order.reference === id) return keepOrUndo;
+  if (order.reference === null || order.reference === id) {
+    return `${keep} If the customer gets no goods for this payment, ${undo}.`;
+  }
   const isOther = isPaymentId(order.reference) ? "" : "is another payment and ";
-  return `If ${quote(order.reference)} ${isOther}has succeeded, the customer has paid twice: ${undo}, and nothing in kassa. If not: ${keepOrUndo}`;
+  return `If ${quote(order.reference)} ${isOther}has succeeded, the customer has paid twice: ${undo}, and nothing in kassa. Otherwise, unless ${undoOrKeep}`;
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {

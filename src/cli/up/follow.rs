@@ -7,6 +7,7 @@
 use super::kept;
 use super::survey::Survey;
 use kassa_contract::exit::say;
+use kassa_contract::fail::Exit;
 use kassa_maintenance::data::{self, layout};
 use kassa_supervisor::children::{self, Remote, Spec};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,13 @@ pub struct Ended {
     pub which: Child,
     /// The child's last exit status, or `None` if the child was told to stop.
     pub status: anyhow::Result<Option<ExitStatus>>,
+}
+
+impl Ended {
+    /// Whether a pod has ended because it cannot use its directory.
+    pub fn has_refused(&self) -> bool {
+        matches!(&self.status, Ok(Some(status)) if status.code() == Some(Exit::Refused.code().into()))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,6 +58,8 @@ pub struct Running {
     surplus: BTreeMap<u8, Surplus>,
     /// The children that have ended by themselves, and must not be started again.
     given_up: BTreeSet<Child>,
+    /// Those among them that have refused their directories.
+    refusing: BTreeSet<Child>,
 }
 
 impl Running {
@@ -74,6 +84,9 @@ impl Running {
         self.stops.remove(&ended.which);
         if !matches!(ended.status, Ok(None)) {
             self.given_up.insert(ended.which);
+        }
+        if ended.has_refused() {
+            self.refusing.insert(ended.which);
         }
         Some(ended)
     }
@@ -133,6 +146,7 @@ impl Running {
             }
             _ if survey.has_duties(pod) => None,
             Some(Surplus::InTheWay) => {
+                self.refusing.remove(&which);
                 if kept::move_aside(data, pod) {
                     self.given_up.remove(&which);
                 } else {
@@ -145,7 +159,9 @@ impl Running {
                 self.stop(which);
                 Some(Surplus::InTheWay)
             }
-            _ if pod < plan.pods || !data::is_used(&dir) => None,
+            _ if !data::is_used(&dir) => None,
+            // The pod may have been forgotten and wanted again between two looks.
+            _ if pod < plan.pods => self.refusing.contains(&which).then_some(Surplus::InTheWay),
             _ if survey.has_left(pod) => {
                 say(&format!("pod {pod} has left: {} pods are wanted", plan.pods));
                 self.stop(which);

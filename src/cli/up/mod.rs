@@ -82,7 +82,7 @@ pub struct UpArgs {
     /// The port of the nginx in front [default: http-port − 100, if there is an nginx]
     #[arg(long, value_name = "PORT")]
     pub nginx: Option<u16>,
-    /// Empty the data directory first, if kassa made it
+    /// Empty the data directory first, if kassa made it. Its folder kept-pods stays
     #[arg(long)]
     pub fresh: bool,
     /// Configuration that all pods share: [cluster], [checkout], [limits], … as in `serve`
@@ -225,14 +225,13 @@ fn listen(cluster: &mut Prepared, pods: impl Iterator<Item = u8>) {
 }
 
 /// Called when a child has ended and will not be restarted. Returns an error message if the cluster cannot continue.
-fn given_up(
-    Ended { which, status }: Ended,
-    pods_left: usize,
-    cluster: &Prepared,
-) -> anyhow::Result<Option<String>> {
-    let Some(status) = status? else { return Ok(None) };
+fn given_up(ended: Ended, pods_left: usize, cluster: &Prepared) -> anyhow::Result<Option<String>> {
+    let (which, has_refused) = (ended.which, ended.has_refused());
+    if ended.status?.is_none() {
+        return Ok(None);
+    }
     if let Child::Pod(pod) = which
-        && status.code() == Some(fail::Exit::Refused.code().into())
+        && has_refused
     {
         say(&format!(
             "pod {pod} refuses its directory. Keep it unless the other pods sell, since it may have the last copy of the data\n\

@@ -7,6 +7,7 @@ use kassa_testkit::{
 use rustix::process::Signal;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 const CUSTOMERS: u32 = 12;
 
@@ -36,6 +37,12 @@ fn grow_a_shop(data: &Path) {
     (0..CUSTOMERS).for_each(|number| give_credit(shop.port, &format!("c{number}")));
     shop.operate(&["scale", "3", "--wait"]);
     shop.stop();
+}
+
+fn forget_pod_3(data: &Path) {
+    eventually("pod 3 is forgotten", || {
+        run(kassa().args(["forget", "--pod=3", "--yes", "--data"]).arg(data)).code == Some(0)
+    });
 }
 
 fn assert_whole(data: &Path) {
@@ -92,9 +99,7 @@ fn up_deletes_a_pod_that_has_left_and_moves_a_forgotten_one_aside_when_its_numbe
     let identity = read(&data.join("pod-3/identity"));
     kill(shop.pod_pid(3).unwrap(), Signal::KILL);
     shop.operate(&["scale", "3"]);
-    eventually("pod 3 is forgotten", || {
-        run(kassa().args(["forget", "--pod=3", "--yes", "--data"]).arg(&data)).code == Some(0)
-    });
+    forget_pod_3(&data);
     eventually("the directory of pod 4 is deleted", || !data.join("pod-4").exists());
     shop.process.wait_line("pod-3 is kept: the cluster does not need pod 3");
     assert_eq!(read(&data.join("pod-3/identity")), identity);
@@ -107,6 +112,28 @@ fn up_deletes_a_pod_that_has_left_and_moves_a_forgotten_one_aside_when_its_numbe
     let fresh = up(&data, &["--pods=1", "--fresh"]);
     assert_eq!(ask(fresh.port, "GET", "/v1/customers/anna").unwrap().0, 404);
     assert_eq!(read(&data.join("kept-pods/pod-3/identity")), identity);
+}
+
+#[test]
+fn up_moves_a_refused_directory_aside_only_if_its_pod_has_no_duties() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let (data, away) = (dir.path().join("data"), dir.path().join("away"));
+    let shop = up(&data, &["--pods=4"]);
+    fs::write(data.join("pod-3/identity"), "damaged").unwrap();
+    kill(shop.pod_pid(3).unwrap(), Signal::KILL);
+    shop.process.wait_line("pod 3 refuses its directory");
+    // Long enough for several looks.
+    std::thread::sleep(Duration::from_secs(2));
+    assert_eq!(read(&data.join("pod-3/identity")), "damaged");
+
+    // `kassa up` does not see the directory meanwhile, as if both changes fell between two looks.
+    fs::rename(data.join("pod-3"), &away).unwrap();
+    shop.operate(&["scale", "3"]);
+    forget_pod_3(&data);
+    shop.operate(&["scale", "4"]);
+    fs::rename(&away, data.join("pod-3")).unwrap();
+    shop.operate(&["scale", "4", "--wait"]);
+    assert_eq!(read(&data.join("kept-pods/pod-3/identity")), "damaged");
 }
 
 #[test]

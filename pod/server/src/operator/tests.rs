@@ -96,6 +96,8 @@ fn an_operator_learns_how_the_pod_is() {
 #[test]
 fn an_operator_has_a_disk_replaced() {
     let pod = Pod::start(8);
+    is(&pod.ask("POST", "/replace/2"), 503, "ask another pod");
+    pod.handle.board().publish(PodMetrics::default());
     let replace = |outcome: Outcome| {
         pod.ask_loop("POST", "/replace/2", |event| {
             let Event::Replace { pod, reply, .. } = event else { panic!("{event:?}") };

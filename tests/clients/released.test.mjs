@@ -14,7 +14,7 @@ import {
 import { test } from "node:test";
 import { makeFolder, makeProject, typeCheck } from "./project.mjs";
 
-const RELEASES = { "0.4.0": "72d63d33", "0.5.0": "8176fcc0" };
+const RELEASES = { "0.4.0": "72d63d33", "0.5.0": "8176fcc0", "0.6.0": "a6991ebd" };
 const ROOT = `${import.meta.dirname}/../..`;
 
 function extract(commit, { cwd, run }, ...paths) {

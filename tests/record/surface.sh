@@ -130,6 +130,11 @@ books() {
   for what in prices balances locations shipments; do
     if accepts export "$what"; then "$kassa" export "$what" --data data 2>>up.log | sed -n "1s/^/$what /p"; fi
   done >>"$out/export-columns.txt"
+  # A release without currencies refuses this order.
+  if curl -sf -o /dev/null -X PUT "${order%1}2" \
+    --data '{"lines": [{"sku": "MUG", "quantity": 1, "unit_price": "7.25"}], "currency": "EUR", "payment": "external"}'; then
+    get get-today.json /ledger/today
+  fi
 }
 
 part_cluster() {

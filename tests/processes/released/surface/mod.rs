@@ -8,7 +8,7 @@ use kassa_testkit::{heavy_turn, read};
 use std::collections::BTreeSet;
 
 /// What `tests/record/surface.sh` keeps of a running cluster. `tests/released_reports.rs` has the slower commands.
-const DOCUMENTS: [&str; 17] = [
+const DOCUMENTS: [&str; 18] = [
     "audit.json",
     "bench.json",
     "bench-compare.json",
@@ -20,6 +20,7 @@ const DOCUMENTS: [&str; 17] = [
     "export-orders.json",
     "get-lookup.json",
     "get-status.json",
+    "get-today.json",
     "replace.json",
     "report.json",
     "status.json",

@@ -342,7 +342,7 @@ test("one field finds an order by any of its names, and lists have filters and p
   await v1("orders", { orders: Array.from({ length: 26 }, (_, n) => ({ customer: "hay", id: `hay-${n}`, lines, payment: "external" })) }, "POST");
   const searches = [["hay-7", /this number.*hay-7/], ["pi_needle", /this payment reference.*needle/], [ref, /this ref.*needle/],
     [" # hay-8 ", /this number.*hay-8/], ["hay - 9", /this number.*hay-9/], ["#1001", /this number.*#1001/],
-    ["needle", "Open the item"], ["x".repeat(300), "Nothing found"], ["hay", "Orders of customer hay"]];
+    ["needle", /Item needle.*Open the item/], ["x".repeat(300), "Nothing found"], ["hay", "Orders of customer hay"]];
   for (const [text, result] of searches) {
     await page.getByRole("searchbox").fill(text);
     await page.keyboard.press("Enter");

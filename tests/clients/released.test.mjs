@@ -77,7 +77,7 @@ function checkPythonTypes(t, commit) {
 /** Runs the release's own tests in a tree with its READMEs, and with today's clients. */
 function runReleased(t, commit, program, ...args) {
   const folder = makeFolder(t);
-  extract(commit, folder, "tests/clients", "clients/typescript/README.md", "clients/python/README.md");
+  extract(commit, folder, "tests/clients", "README.md", "clients/typescript/README.md", "clients/python/README.md");
   const [today, copy] = [ROOT, folder.cwd].map((root) => `${root}/clients/typescript`);
   for (const name of ["dist", "package.json"]) cpSync(`${today}/${name}`, `${copy}/${name}`, { recursive: true });
   symlinkSync(`${today}/node_modules`, `${copy}/node_modules`);
@@ -92,7 +92,9 @@ for (const [version, commit] of Object.entries(RELEASES)) {
   test(`the Python types of ${version}`, (t) => checkPythonTypes(t, commit));
 
   test(`the READMEs' examples of ${version}`, SLOW, (t) => {
-    assert.match(runReleased(t, commit, ...NODE, "tests/clients/readmes.test.mjs"), /# pass 2\n/);
+    const report = runReleased(t, commit, ...NODE, "tests/clients/readmes.test.mjs");
+    assert.match(report, /^ok \d+ - the TypeScript client's README$/m);
+    assert.match(report, /^ok \d+ - the Python client's README$/m);
   });
 
   test(`the scenarios of ${version}, and its tests of each language`, SLOW, (t) => {

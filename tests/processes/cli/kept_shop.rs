@@ -7,7 +7,6 @@ use kassa_testkit::{
 use rustix::process::Signal;
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 const CUSTOMERS: u32 = 12;
 
@@ -122,8 +121,11 @@ fn up_moves_a_refused_directory_aside_only_if_its_pod_has_no_duties() {
     fs::write(data.join("pod-3/identity"), "damaged").unwrap();
     kill(shop.pod_pid(3).unwrap(), Signal::KILL);
     shop.process.wait_line("pod 3 refuses its directory");
-    // Long enough for several looks.
-    std::thread::sleep(Duration::from_secs(2));
+    // `kassa up` needs two looks to move a directory aside. Each pod that it starts proves one look.
+    for (size, last) in [("5", 4), ("6", 5)] {
+        shop.operate(&["scale", size]);
+        shop.process.wait_line(&format!("{last} is started"));
+    }
     assert_eq!(read(&data.join("pod-3/identity")), "damaged");
 
     // `kassa up` does not see the directory meanwhile, as if both changes fell between two looks.

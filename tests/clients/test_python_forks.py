@@ -8,18 +8,20 @@ import ssl
 import subprocess
 import sys
 import threading
+from types import SimpleNamespace
 
 import httpx
 import pytest
+import uvloop
 from kassa_client import AsyncKassa, Kassa
 
 # The logs get the numbers of the parent's sockets. They are buffered, so the exit must find them open too.
 DAEMON = """
-import asyncio, ctypes, gc, os, sys, httpx
+import asyncio, ctypes, gc, os, sys, httpx, uvloop
 from kassa_client import AsyncKassa, Kassa
 url, folder = sys.argv[1:]
-def in_new_loop(call):
-    loop = asyncio.new_event_loop()
+def in_new_loop(call, library=asyncio):
+    loop = library.new_event_loop()
     loop.run_until_complete(call)
     loop.close()
 {parent}
@@ -35,6 +37,7 @@ for log in logs:
 OWN = "kassa = Kassa(url, retry_seconds=0); kassa.get_item('mug')"
 CALLERS = "kassa = Kassa(url, retry_seconds=0, http_client=httpx.Client()); kassa.get_item('mug')"
 ASYNC = "kassa = AsyncKassa(url, retry_seconds=0); in_new_loop(kassa.get_item('mug'))"
+UVLOOP = "kassa = AsyncKassa(url, retry_seconds=0); in_new_loop(kassa.get_item('mug'), uvloop)"
 # As uWSGI forks: Python's hooks do not run.
 FORK_IN_C = "ctypes.PyDLL(None).fork"
 
@@ -55,6 +58,13 @@ def run_in_fork(function):
     assert os.waitpid(child, 0)[1] == 0
 
 
+def run_daemon(stub, folder, **parts):
+    command = [sys.executable, "-c", DAEMON.format(**parts), stub.url, folder]
+    daemon = subprocess.run(command, check=False, timeout=60, capture_output=True, text=True)
+    assert (daemon.returncode, daemon.stderr) == (0, "")
+    assert [log.read_text() for log in folder.iterdir()] == ["a line"] * 8
+
+
 @forks_among_threads
 @pytest.mark.parametrize("is_callers", [False, True], ids=["own connections", "http_client"])
 def test_a_fork_has_its_own_connection_and_leaves_that_of_its_parent(stub, is_callers):
@@ -67,15 +77,16 @@ def test_a_fork_has_its_own_connection_and_leaves_that_of_its_parent(stub, is_ca
 
 @forks_among_threads
 @pytest.mark.parametrize("merge", [False, True])
-def test_a_fork_leaves_the_connection_of_an_open_event_loop(stub, merge):
+@pytest.mark.parametrize("library", [asyncio, uvloop], ids=["asyncio", "uvloop"])
+def test_a_fork_leaves_the_connection_of_an_open_event_loop(stub, merge, library):
     kassa = AsyncKassa(stub.url, retry_seconds=0, **({"merge": True} if merge else {}))
 
     async def main():
         await kassa.get_item("before")
-        await asyncio.to_thread(run_in_fork, lambda: asyncio.run(kassa.get_item("child")))
+        await asyncio.to_thread(run_in_fork, lambda: library.run(kassa.get_item("child")))
         await kassa.get_item("after")
 
-    asyncio.run(main())
+    library.run(main())
     assert [it.connection for it in stub.seen] == [1, 2, 1]
 
 
@@ -91,13 +102,42 @@ def test_a_fork_leaves_the_connection_of_an_open_event_loop(stub, merge):
         (CALLERS, "os.fork", "kassa.close()"),
         (ASYNC, "os.fork", "asyncio.run(kassa.get_item('cup'))"),
         (ASYNC, FORK_IN_C, "asyncio.run(kassa.get_item('cup'))"),
+        (UVLOOP, "os.fork", "uvloop.run(kassa.get_item('cup'))"),
+        (UVLOOP, FORK_IN_C, "uvloop.run(kassa.get_item('cup'))"),
     ],
 )
 def test_a_daemon_keeps_its_files(stub, tmp_path, parent, fork, child):
-    program = DAEMON.format(parent=parent, fork=fork, child=child)
-    subprocess.run([sys.executable, "-c", program, stub.url, tmp_path], check=True, timeout=60)
-    assert [log.read_text() for log in tmp_path.iterdir()] == ["a line"] * 8
+    run_daemon(stub, tmp_path, parent=parent, fork=fork, child=child)
     assert [it.connection for it in stub.seen] == ([1, 2] if "cup" in child else [1])
+
+
+def test_sockets_that_cannot_be_detached_keep_no_other_attached(stub, tmp_path):
+    """The streams are detached in no fixed order, so uvloop's are the majority."""
+    parent = f"parents = []\nfor _ in range(20): {UVLOOP}; parents.append(kassa)\n{OWN}"
+    run_daemon(stub, tmp_path, parent=parent, fork="os.fork", child="del kassa")
+
+
+@forks_among_threads
+@pytest.mark.parametrize("refused", ["getsockname", "detach", "close"])
+def test_a_transports_own_kind_of_socket_fails_no_call(refused):
+    def refuse():
+        raise NotImplementedError(refused)
+
+    class Stream:
+        close = staticmethod(refuse)
+
+        def get_extra_info(self, _):
+            # Only a socket that the child can recognize is closed. Any other is detached.
+            name = {"getsockname": refuse, "detach": os.getpid, "close": str}[refused]
+            return SimpleNamespace(getsockname=name, fileno=lambda: 2, detach=refuse)
+
+    stream = Stream()
+    transport = httpx.MockTransport(
+        lambda _: httpx.Response(200, json={"sku": "mug"}, extensions={"network_stream": stream})
+    )
+    with Kassa("http://127.0.0.1:1", retry_seconds=0, http_client=httpx.Client(transport=transport)) as kassa:
+        kassa.get_item("mug")
+        run_in_fork(lambda: (kassa.get_item("mug"), kassa.close()))
 
 
 @forks_among_threads

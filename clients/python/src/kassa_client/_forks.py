@@ -3,6 +3,9 @@
 A socket object closes its descriptor by number, also when the garbage collector or the exit frees the object. A daemon
 closes all descriptors after its fork, and then opens files that get the same numbers. So a child detaches each
 inherited socket object from its descriptor.
+
+An event loop or a transport may have any object for its socket, and that object may raise anything. No such error may
+fail a call, or keep the other sockets attached.
 """
 
 import os
@@ -52,7 +55,8 @@ class CallersStreams:
             for stream, identity in list(self._by_process.get(parent, {}).items()):
                 if identity is not None and identity == _identity_of(stream):
                     # This closes only the child's descriptor.
-                    stream.close()
+                    with suppress(Exception):
+                        stream.close()
                 else:
                     detach(stream)
             self._by_process.pop(parent, None)
@@ -60,8 +64,8 @@ class CallersStreams:
 
 def detach(stream: Any) -> None:
     """Makes the stream's socket object count as closed, and leaves its descriptor as it is."""
-    # A mock's stream may have no socket.
-    with suppress(AttributeError, OSError):
+    # A mock's stream may have no socket. uvloop's socket refuses with a TypeError, and so stays attached.
+    with suppress(Exception):
         socket = stream.get_extra_info("socket")
         # asyncio wraps the socket in an object that has no `detach`.
         getattr(socket, "_sock", socket).detach()
@@ -69,9 +73,8 @@ def detach(stream: Any) -> None:
 
 def _identity_of(stream: Any) -> object:
     """Tells the stream's socket from a later one under the same number. `None` if the descriptor is no socket."""
-    try:
+    with suppress(Exception):
         socket = stream.get_extra_info("socket")
         # Not every system gives a socket an inode of its own.
         return socket.getsockname(), os.fstat(socket.fileno()).st_ino
-    except (AttributeError, OSError):
-        return None
+    return None

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";
 import type { KassaStripe } from "../src/index.js";
+import { stepForStray } from "../src/settle/strays.js";
 import { routes } from "../src/worker/routes.js";
-import { chargeBack } from "./bank.js";
-import { AUTOMATIC, addItem, authorize, cardRefunds, placeHold, refundInDashboard, TERMS } from "./sales.js";
+import { chargeBack, failRefund } from "./bank.js";
+import { AUTOMATIC, addItem, authorize, cardRefunds, placeHold, refund, refundInDashboard, TERMS } from "./sales.js";
 import { capture, open } from "./settling.js";
 import { kassa, stripe, variablesWith } from "./setup.js";
 
@@ -56,6 +57,33 @@ test("of two payments, the second is to be refunded", async () => {
   await open().settle(first);
   await refundAsTold(second, 800);
   assert.deepEqual([await open().settle(first), await cardRefunds(first)], [{ outcome: "paid", matters: [] }, []]);
+});
+
+test("a second payment that is charged has staff look at the first, which the office may have refunded", async () => {
+  const { order } = await placeHold();
+  const [first, second] = [await authorize(order, AUTOMATIC), await authorize(order, AUTOMATIC)];
+  await open().settle(first);
+  const { id } = await list(second);
+  await refund(order, "charged-twice", { amount: "8" });
+  await open().settle(first);
+  assert.deepEqual([await cardRefunds(first), await cardRefunds(second)], [[800], []]);
+
+  const matter = await list(second);
+  assert.equal(matter.id, id, "a dismissal lasts");
+  assert.match(matter.next_step, RegExp(`^First look .* whether "${first}" was refunded or disputed, and wait `));
+  assert.match(matter.next_step, /less any money that has already gone back for the double charge/);
+});
+
+test("a second payment that is only authorized is to be cancelled, whatever became of the first", async () => {
+  const { order } = await placeHold();
+  const second = await stripe.paymentIntents.retrieve(await authorize(order));
+  assert.match(stepForStray(second, await capture(order, "pi_first")), /^If .* the customer has paid twice: cancel /);
+});
+
+test("a refund that requires an action waits for the customer", async () => {
+  const payment = await authorize(await kassa.releaseOrderByRef((await placeHold()).order.ref), AUTOMATIC);
+  await failRefund(await refundInDashboard(payment, 800), "requires_action");
+  assert.match((await list(payment)).next_step, /^Repay nothing by hand, .* Stripe has emailed the customer/);
 });
 
 test("a payment of a wrong amount names both amounts, and is to be refunded", async () => {

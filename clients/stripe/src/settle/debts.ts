@@ -239,6 +239,6 @@ export const waitsForStaff = ({ status, pending_reason }: Stripe.Refund): boolea
 export const refundPending = ({ id, status }: Stripe.Refund): Finding => ({
   kind: "refund_pending",
   about: id,
-  problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which asks for an action"}.`,
-  nextStep: `Repay nothing by hand, because Stripe may still pay this refund. In Stripe's dashboard, ${status === "pending" ? "top up the balance" : `open ${id}, and do what it asks for`}.`,
+  problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which needs details from the customer"}.`,
+  nextStep: `Repay nothing by hand, because Stripe may still pay this refund. ${status === "pending" ? "In Stripe's dashboard, top up the balance" : "Stripe has emailed the customer, and waits for their answer. If that takes long, remind the customer"}.`,
 });

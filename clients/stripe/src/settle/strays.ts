@@ -109,8 +109,14 @@ export function stepForStray(payment: Stripe.PaymentIntent, order: Order | undef
   if (order.reference === null || order.reference === id) {
     return `${keep} If the customer gets no goods for this payment, ${undo}.`;
   }
+  const first = quote(order.reference);
   const isOther = isPaymentId(order.reference) ? "" : "is another payment and ";
-  return `If ${quote(order.reference)} ${isOther}has succeeded, the customer has paid twice: ${undo}, and nothing in kassa. Otherwise, unless ${undoOrKeep}`;
+  const paidTwice = `If ${first} ${isOther}has succeeded, the customer has paid twice: ${undo}`;
+  if (status !== "succeeded") return `${paidTwice}, and nothing in kassa. Otherwise, unless ${undoOrKeep}`;
+  // A refund in the office goes to the first payment, also one that staff have meant for the second.
+  const look = `First look in Stripe's dashboard whether ${first} was refunded or disputed, and wait while a dispute is open.`;
+  const less = "less any money that has already gone back for the double charge";
+  return `${look} ${paidTwice}, ${less}, and nothing in kassa. Money for returned goods does not count. If nothing is left to refund, dismiss this matter. If the customer has not paid twice, then unless ${undoOrKeep}`;
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {

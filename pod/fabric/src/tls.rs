@@ -134,7 +134,9 @@ impl Tls {
             (contents == current.contents, current.settings.validity)
         };
         if is_same {
-            return has_begun(in_use);
+            // If the clock was set back since the files were loaded, they may be valid before `in_use.accepted_at_s` too.
+            return has_begun(in_use)
+                .or_else(|_| has_begun(Settings::new(&contents, &self.files, now_s)?.validity));
         }
         let settings = Settings::new(&contents, &self.files, now_s)?;
         has_begun(settings.validity)?;

@@ -323,6 +323,21 @@ fn a_certificate_that_comes_early_is_taken_once_it_is_valid() {
     }
 }
 
+#[test]
+fn a_clock_that_is_set_back_blames_only_a_certificate_that_is_not_valid_yet() {
+    let cluster = Cluster::new();
+    cluster.sign(NAME, (-5, 100));
+    let tls = cluster.tls();
+    tls.read_again_at(in_days(-1));
+    assert_eq!((tls.status().problem, days_left(&tls)), (None, 100));
+
+    tls.read_again_at(in_days(-6));
+    let problem = tls.status().problem.unwrap();
+    let (_, named) = problem.split_once("tls.crt: it is not valid before ").unwrap();
+    let named = httpdate::parse_http_date(named.trim_end_matches(", and counts from then on")).unwrap();
+    assert!(seconds(named) <= in_days(-5), "not the certificate's own date: {problem}");
+}
+
 #[tokio::test]
 async fn the_expiry_is_when_peers_stop_to_accept_the_certificate() {
     let cluster = Cluster::new();

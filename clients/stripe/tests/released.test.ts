@@ -111,18 +111,23 @@ test("the settings and the shop of the released README", async () => {
   await Promise.all([shop.kill(), worker.kill()]);
 });
 
-test("the recorded state file opens whole", () => {
-  const recorded = `../../tests/released/${RELEASE}/stripe`;
+function assertOpensWhole(commit: string): void {
+  const recorded = `../../tests/released/${commit}/stripe`;
   // The file was recorded with these settings. No request is sent.
   const variables = variablesWith({ KASSA_STRIPE_ORDERS: "channel=web", STRIPE_URL: "http://127.0.0.1:23420" });
   cpSync(recorded, variables.STATE_DIR, { recursive: true });
   const settings = settingsFromEnv(variables);
   const all = Object.values(stateIn(recorded).matters).flat();
   const open = all.filter(({ dismissed }) => !dismissed);
-  assert.ok(open.length > 0 && open.length < all.length && stateIn(recorded).unsettled.length > 0);
+  assert.ok(open.length > 0 && open.length < all.length);
   assert.deepEqual(new Set(new KassaStripe(settings).matters()), new Set(open));
   new Reconciler({ kassa, stripe, orders: settings.orders, log() {} }, settings).save();
-  assert.deepEqual(stateIn(variables.STATE_DIR), { ...stateIn(recorded), lanes: {} });
+  assert.deepEqual(stateIn(variables.STATE_DIR), { lanes: {}, ...stateIn(recorded) });
+}
+
+test("the recorded state files open whole", () => {
+  assert.ok(stateIn(`../../tests/released/${RELEASE}/stripe`).unsettled.length > 0);
+  for (const commit of [RELEASE, "41bbbbbf"]) assertOpensWhole(commit);
 });
 
 test("each release continues the other's list, with its ids and dismissals", async (t) => {

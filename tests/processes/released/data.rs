@@ -25,6 +25,14 @@ const SAMPLE: [&str; 5] = ["/killed.", "/joint-killed.", "/checkpoints.", "/hold
 /// These fields of an answer are for people, and may change.
 pub const PROSE: [&str; 3] = ["msg", "detail", "title"];
 
+#[test]
+fn torture_takes_the_directory_of_a_released_torture_for_its_own() {
+    for marker in recorded("torture/cluster.toml") {
+        let data = marker.path.parent().unwrap();
+        assert_eq!(kassa_maintenance::data::layout::for_test(data), data, "{}", marker.name);
+    }
+}
+
 /// `ARCHIVE=502ec2a/killed` chooses the archives whose names contain that text.
 #[test]
 fn every_directory_opens_and_gives_its_answers() {

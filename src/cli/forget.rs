@@ -70,6 +70,12 @@ fn preview(planner: &Status, pod: u8) -> Option<String> {
     if pod == planner.pod || planner.peers.iter().any(|peer| peer.pod == pod && peer.up) {
         return Some(NotForgotten::IsUp(PodId(pod)).to_string());
     }
+    if planner.plan.replicas() == Some(1) && planner.plan.left_to_move != Some(0) {
+        return Some(format!(
+            "pod {pod} has copies of {shards} shards. This cluster keeps one copy of each, so no other pod has those that have \
+             not moved yet\nstart the pod again to let them move. If its data is lost, restore a backup"
+        ));
+    }
     let next = match planner.plan.left_to_move {
         Some(0) => "repeat this command with --yes to give it up",
         Some(_) => {
@@ -98,6 +104,16 @@ mod tests {
             let said = preview(&planner, 4).expect("it has a place");
             assert!(said.starts_with("pod 4 has copies of 7 shards."), "{said}");
             assert_eq!(said.contains("--yes"), left_to_move == Some(0), "{said}");
+        }
+    }
+
+    #[test]
+    fn the_only_copy_is_not_called_safe_before_it_has_moved() {
+        for (held_by_pod_0, left_to_move, is_safe) in [(4, 2, false), (4, 0, true), (6, 2, true)] {
+            let (held, left_to_move) = ([(0, held_by_pod_0), (1, 2)].into(), Some(left_to_move));
+            let plan = PlanStatus { pods: 1, shards: 2, held, left_to_move, ..PlanStatus::default() };
+            let said = preview(&Status { plan, ..Status::default() }, 1).expect("it has a place");
+            assert_eq!(said.contains("safe on the others"), is_safe, "{said}");
         }
     }
 }

@@ -11,6 +11,7 @@ use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::status::{PlanStatus, Status};
+use kassa_server::loss;
 use kassa_server::operator::report::Report;
 use std::time::{Duration, Instant};
 
@@ -89,6 +90,7 @@ pub fn run(args: &ScaleArgs) -> anyhow::Result<Exit> {
         }
         operate::tell(&targets, &args.command()).await?;
         if let Ok(Some(status)) = operate::planner(&targets).await {
+            status.plan.replicas().and_then(loss::warning).inspect(|warning| say(warning));
             args.applied_to(status.plan).too_wide().inspect(|warning| say(warning));
         }
         if !args.wait {

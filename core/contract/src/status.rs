@@ -108,6 +108,15 @@ pub struct PlanStatus {
 }
 
 impl PlanStatus {
+    /// How many replicas each shard has, or `None` if the plan names no shards. A replica on a lost disk still counts, so the number
+    /// is never too low. A moving replica counts twice, so the number is too high while there are as many moves as shards.
+    #[must_use]
+    pub fn replicas(&self) -> Option<usize> {
+        let held: usize = self.held.values().copied().map(usize::from).sum();
+        // `held` counts the shards of payment and those of stock.
+        held.checked_div(2 * usize::from(self.shards))
+    }
+
     /// A warning if a module is spread over more pods than it has shards. Three pods never cause a warning, because
     /// three are needed to survive a failure.
     #[must_use]

@@ -5,12 +5,14 @@
 pub const fn warning(replicas: usize) -> Option<&'static str> {
     match replicas {
         1 => Some(
-            "THIS CLUSTER CANNOT LOSE A POD: one pod holds all there is of each shard. It is for trying things out; \
-             three pods or more keep selling, and keep all that was acknowledged, while one is dead.",
+            "THIS CLUSTER CANNOT LOSE A POD: each shard has one copy, which is only for trying things out. Growing the cluster \
+             adds no copies. If it began with one pod, `kassa restore --pods 3` makes three copies from a backup: see \
+             \"Move to a new cluster\" in docs/backup.md.",
         ),
         2 => Some(
-            "THIS CLUSTER CANNOT LOSE A POD: two pods hold each shard, and neither decides anything without the other. \
-             Three pods or more keep selling while one is dead.",
+            "THIS CLUSTER CANNOT LOSE A POD: each shard has two copies, and neither decides anything without the other. Growing \
+             the cluster adds no copies. If it began with two pods, `kassa restore --pods 3` makes three copies from a backup: \
+             see \"Move to a new cluster\" in docs/backup.md.",
         ),
         _ => None,
     }

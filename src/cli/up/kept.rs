@@ -4,6 +4,7 @@ use super::survey::Survey;
 use kassa_contract::exit::say;
 use kassa_fabric::identity::Identity;
 use kassa_maintenance::data::layout;
+use kassa_runtime::stores;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -13,19 +14,22 @@ const REPORTS_WITHIN: Duration = Duration::from_secs(5);
 /// Tells the user about the directory of `pod`, which has been kept `since` then. Returns `false` if it is too early for that.
 pub fn tell(data: &Path, pod: u8, survey: &Survey, since: Instant) -> bool {
     let cluster_of = |pod| Some(Identity::read(&layout::pod(data, pod)).ok()??.formed?.cluster);
-    let leader = survey.leader;
+    let (dir, leader) = (layout::pod(data, pod), survey.leader);
     let is_foreign = cluster_of(pod).zip(cluster_of(leader)).is_some_and(|(own, running)| own != running);
     let found = if is_foreign {
         format!(
             "pod {pod} belongs to another cluster than pod {leader}, and may have the only copy of its shards"
         )
-    } else if since.elapsed() >= REPORTS_WITHIN {
+    } else if since.elapsed() < REPORTS_WITHIN {
+        return false;
+    } else if has_never_joined(&dir) {
+        say(&format!("{} is kept: pod {pod} has never joined a cluster", dir.display()));
+        return true;
+    } else {
         format!(
             "the cluster does not need pod {pod}, but that pod has not reported that it holds no shard. After a scale-down or \
              `kassa forget`, that does no harm"
         )
-    } else {
-        return false;
     };
     let first: Vec<String> = (0..survey.plan().pods).map(|pod| format!("pod-{pod}")).collect();
     say(&format!(
@@ -34,10 +38,19 @@ pub fn tell(data: &Path, pod: u8, survey: &Survey, since: Instant) -> bool {
          or mount its disk, and start `kassa up` again\n\
          if the old data is lost, restore a backup: `kassa replace` and `kassa recover` cannot bring back a shard of which no copy \
          is left",
-        layout::pod(data, pod).display(),
+        dir.display(),
         first.join(", ")
     ));
     true
+}
+
+/// Whether a pod's directory shows that the pod has never been part of a cluster. A damaged or lost identity shows nothing.
+fn has_never_joined(dir: &Path) -> bool {
+    match Identity::read(dir) {
+        Ok(Some(identity)) => identity.formed.is_none(),
+        Ok(None) => !stores::NAMES.iter().any(|store| dir.join(store).exists()),
+        Err(_) => false,
+    }
 }
 
 /// Makes room for a new pod with the number of a kept one, which must have ended. Returns whether that has worked.

@@ -289,7 +289,15 @@ async fn prepare(
         Purpose::Test => "spread",
     };
     let (mut shared, config) = Shared::read(files, size, room.max(size.pods()), expected, leaders)?;
-    let (data, lock) = layout::take(&args.data)?;
+    let (data, lock) = layout::take(&args.data).map_err(|error| {
+        let was_not_made = error.is::<std::io::Error>() && !args.data.exists();
+        if matches!(purpose, Purpose::Test) && was_not_made {
+            let advice =
+                "choose another directory: with --data for `kassa torture`, or --out for `kassa compare`";
+            return fail::impossible(format!("{error:#}\n{advice}")).into();
+        }
+        error
+    })?;
     let ports = if free_ports.is_some() { expected } else { chosen.complete().await? };
     let certificates = data.join("tls");
     if args.tls {

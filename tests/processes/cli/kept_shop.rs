@@ -139,6 +139,66 @@ fn up_moves_a_refused_directory_aside_only_if_its_pod_has_no_duties() {
 }
 
 #[test]
+fn up_speaks_of_lost_data_unless_a_kept_pod_has_never_joined() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let data = dir.path().join("data");
+    let unformed = Plan::new(&dir.path().join("other"), 3, &["--set=cluster.shards=2"]);
+    let alone = unformed.start(0);
+    eventually("the lone pod has an identity", || unformed.data(0).join("identity").exists());
+    drop(alone);
+
+    let shop = up(&data, &["--pods=1"]);
+    let cases = [
+        (1, "log", String::new(), true),
+        (2, "identity", read(&unformed.data(0).join("identity")), true),
+        (3, "identity", read(&data.join("pod-0/identity")), false),
+        (4, "identity", "damaged".to_owned(), false),
+        (5, "stock/version", String::new(), false),
+    ];
+    for (pod, file, content, _) in &cases {
+        let file = data.join(format!("pod-{pod}/{file}"));
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, content).unwrap();
+    }
+    for (pod, _, _, has_never_joined) in &cases {
+        let why =
+            if *has_never_joined { format!("pod {pod} has never joined") } else { "the cluster".into() };
+        shop.process.wait_line(&format!("pod-{pod} is kept: {why}"));
+    }
+    let (_, lines) = shop.process.terminate();
+    assert_eq!(lines.iter().filter(|line| line.contains("restore a backup")).count(), 3, "{lines:#?}");
+    assert!(cases.iter().all(|(pod, file, ..)| data.join(format!("pod-{pod}/{file}")).exists()));
+}
+
+#[test]
+fn scale_warns_that_growing_adds_no_copies_and_the_restore_that_it_names_adds_them() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let on = |data: &Path, arguments: &[&str]| {
+        let ended = run(kassa().args(arguments).arg("--data").arg(data).current_dir(dir.path()));
+        assert_eq!(ended.code, Some(0), "{ended:?}");
+        ended
+    };
+    for (pods, copies) in [("1", "one copy"), ("2", "two copies")] {
+        let [old, new] = ["old", "new"].map(|name| dir.path().join(format!("{name}-{pods}")));
+        let (shop, backup) = (up(&old, &["--pods", pods]), format!("backup-{pods}"));
+        give_credit(shop.port, "anna");
+        let scaled = on(&old, &["scale", "3", "--wait"]);
+        for part in [copies, "adds no copies", "`kassa restore --pods 3`"] {
+            assert!(scaled.said.contains(part) && !scaled.printed.contains(part), "{scaled:?}");
+        }
+        on(&old, &["backup", &backup]);
+        shop.stop();
+
+        run(kassa().args(["restore", &backup, "--pods=3", "--into"]).arg(&new).current_dir(dir.path()))
+            .expect(0, "");
+        let shop = up(&new, &["--no-restart"]);
+        assert_eq!(on(&new, &["scale", "3"]).said, "");
+        kill(shop.pod_pid(2).unwrap(), Signal::KILL);
+        assert_eq!(balance(shop.port, "anna"), "100");
+    }
+}
+
+#[test]
 fn bench_makes_a_batch_only_if_that_covers_no_account_of_the_shop() {
     let (_turn, dir) = (heavy_turn(), scratch());
     let shop = up(&dir.path().join("data"), &["--pods=1"]);
@@ -197,4 +257,17 @@ fn torture_and_compare_run_beside_a_shop() {
         });
     }
     assert_eq!(balance(up(&data, &[]).port, "anna"), "100");
+}
+
+#[test]
+fn torture_says_to_choose_another_directory_if_it_cannot_make_one_beside_a_shop() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    // Even root cannot add `.test` to the longest name.
+    let data = dir.path().join("x".repeat(255));
+    up(&data, &["--pods=1"]).stop();
+    let mut torture = kassa();
+    torture.args(["torture", "--http-port", &ports_of_up().to_string(), "--data"]).arg(&data);
+    let ended = run(torture.env("PATH", ""));
+    assert!(ended.said.contains("cannot make the data directory"), "{ended:?}");
+    ended.expect(3, "choose another directory: with --data");
 }

@@ -64,17 +64,19 @@ pub fn run(args: &ForgetArgs) -> anyhow::Result<Exit> {
 /// `planner` is the status of the pod that would decide on the removal, so the preview uses the same facts as that decision.
 fn preview(planner: &Status, pod: u8) -> Option<String> {
     let shards = planner.plan.held.get(&pod).copied().filter(|held| *held > 0)?;
+    let is_up = pod == planner.pod || planner.peers.iter().any(|peer| peer.pod == pod && peer.up);
+    let have_shards_moved = pod >= planner.plan.pods && planner.plan.left_to_move == Some(0);
+    if planner.plan.replicas() == Some(1) && !is_up && !have_shards_moved {
+        return Some(format!(
+            "pod {pod} has copies of {shards} shards. This cluster keeps one copy of each, so no other pod has those that have \
+             not moved\nstart the pod again. If its data is lost, restore a backup"
+        ));
+    }
     if pod < planner.plan.pods {
         return Some(NotForgotten::IsWanted(PodId(pod)).to_string());
     }
-    if pod == planner.pod || planner.peers.iter().any(|peer| peer.pod == pod && peer.up) {
+    if is_up {
         return Some(NotForgotten::IsUp(PodId(pod)).to_string());
-    }
-    if planner.plan.replicas() == Some(1) && planner.plan.left_to_move != Some(0) {
-        return Some(format!(
-            "pod {pod} has copies of {shards} shards. This cluster keeps one copy of each, so no other pod has those that have \
-             not moved yet\nstart the pod again to let them move. If its data is lost, restore a backup"
-        ));
     }
     let next = match planner.plan.left_to_move {
         Some(0) => "repeat this command with --yes to give it up",
@@ -108,12 +110,18 @@ mod tests {
     }
 
     #[test]
-    fn the_only_copy_is_not_called_safe_before_it_has_moved() {
-        for (held_by_pod_0, left_to_move, is_safe) in [(4, 2, false), (4, 0, true), (6, 2, true)] {
+    fn a_silent_pod_is_said_to_have_the_only_copy_until_its_shards_have_moved() {
+        // The modules have two shards each, and pod 1 has two of those four.
+        for (pods, held_by_pod_0, left_to_move, expected) in [
+            (2, 2, 0, "restore a backup"),
+            (1, 4, 2, "restore a backup"),
+            (1, 4, 0, "safe on the others"),
+            (1, 6, 2, "safe on the others"),
+        ] {
             let (held, left_to_move) = ([(0, held_by_pod_0), (1, 2)].into(), Some(left_to_move));
-            let plan = PlanStatus { pods: 1, shards: 2, held, left_to_move, ..PlanStatus::default() };
+            let plan = PlanStatus { pods, shards: 2, held, left_to_move, ..PlanStatus::default() };
             let said = preview(&Status { plan, ..Status::default() }, 1).expect("it has a place");
-            assert_eq!(said.contains("safe on the others"), is_safe, "{said}");
+            assert!(said.contains(expected), "{said}");
         }
     }
 }

@@ -71,7 +71,7 @@ test("a second payment that is charged has staff look at the first, which the of
   const matter = await list(second);
   assert.equal(matter.id, id, "a dismissal lasts");
   assert.match(matter.next_step, RegExp(`^First look .* whether "${first}" was refunded or disputed, and wait `));
-  assert.match(matter.next_step, /less any money that has already gone back for the double charge/);
+  assert.match(matter.next_step, RegExp(`less what has gone back from "${first}" for the double charge`));
 });
 
 test("a second payment that is only authorized is to be cancelled, whatever became of the first", async () => {

@@ -115,8 +115,8 @@ export function stepForStray(payment: Stripe.PaymentIntent, order: Order | undef
   if (status !== "succeeded") return `${paidTwice}, and nothing in kassa. Otherwise, unless ${undoOrKeep}`;
   // A refund in the office goes to the first payment, also one that staff have meant for the second.
   const look = `First look in Stripe's dashboard whether ${first} was refunded or disputed, and wait while a dispute is open.`;
-  const less = "less any money that has already gone back for the double charge";
-  return `${look} ${paidTwice}, ${less}, and nothing in kassa. Money for returned goods does not count. If nothing is left to refund, dismiss this matter. If the customer has not paid twice, then unless ${undoOrKeep}`;
+  const less = `less what has gone back from ${first} for the double charge`;
+  return `${look} ${paidTwice}, ${less}, and nothing in kassa. Do not subtract money for returned goods. If nothing is left to refund, dismiss this matter. If the customer has not paid twice, then unless ${undoOrKeep}`;
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {

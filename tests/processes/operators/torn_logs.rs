@@ -65,9 +65,10 @@ fn each_log_ends_before_its_first_broken_record_and_the_longest_one_counts() {
         buy(plan.http(0), id);
         // A follower might otherwise log two orders in one record, or not log the last one.
         for pod in 0..3 {
-            eventually("the pod has logged the order", || {
-                String::from_utf8_lossy(&fs::read(plan.data(pod).join("journal/records")).unwrap())
-                    .contains(&id[..id.len() / 3])
+            eventually("the pod has logged the order's reservation and its decision", || {
+                let log = fs::read(plan.data(pod).join("journal/records")).unwrap();
+                // The reservation alone has the word three times at most.
+                String::from_utf8_lossy(&log).matches(&id[..id.len() / 3]).count() > 3
             });
         }
     }

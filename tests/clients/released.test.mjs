@@ -14,7 +14,13 @@ import {
 import { test } from "node:test";
 import { makeFolder, makeProject, typeCheck } from "./project.mjs";
 
-const RELEASES = { "0.4.0": "72d63d33", "0.5.0": "8176fcc0", "0.6.0": "a6991ebd", "0.6.1": "41bbbbbf" };
+const RELEASES = {
+  "0.4.0": "72d63d33",
+  "0.5.0": "8176fcc0",
+  "0.6.0": "a6991ebd",
+  "0.6.1": "41bbbbbf",
+  "0.6.2": "8e9a4c77",
+};
 const ROOT = `${import.meta.dirname}/../..`;
 
 function extract(commit, { cwd, run }, ...paths) {

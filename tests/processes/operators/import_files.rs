@@ -1,6 +1,7 @@
 //! How `kassa import` reads files. No test here needs a cluster.
 
 mod names;
+mod quotes;
 mod scopes;
 
 use clap::Parser;

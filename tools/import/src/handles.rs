@@ -31,6 +31,10 @@ impl Handles {
         })
     }
 
+    pub fn columns(&self) -> impl Iterator<Item = &Column> {
+        self.option_columns.iter().chain([&self.column])
+    }
+
     /// Reads the whole file to find the SKUs of several variants. The rows of one variant at several locations are no
     /// repeats, so a variant gets the same id from the export of products and from that of the inventory.
     pub fn find_repeated_skus(&mut self, header: &Header, records: Records) {

@@ -65,6 +65,13 @@ impl Inventory {
         let locations: Vec<Column> = columns.iter().filter(|it| is_location(it)).cloned().collect();
         (is_export && !has_location && !locations.is_empty()).then_some(Self::Locations(locations))
     }
+
+    pub fn columns(&self) -> Vec<&Column> {
+        match self {
+            Self::States(it) => it.counts().chain(&it.committed).chain(&it.unavailable).collect(),
+            Self::Locations(columns) => columns.iter().collect(),
+        }
+    }
 }
 
 impl States {

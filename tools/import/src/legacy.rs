@@ -43,7 +43,8 @@ enum Evidence {
 /// Warns of each such column. Fails, and asks for a flag, if a column can neither be ignored nor be read safely.
 pub fn settle_options(args: &ImportArgs, source: &mut Source) -> anyhow::Result<Options> {
     let mut options = args.options.clone();
-    let mut old_options = Options { skip_bad_rows: false, ..options.clone() };
+    // Earlier imports took rows with stray quotes, so such a row does not show that the file is of another kind.
+    let mut old_options = Options { skip_bad_rows: false, tolerates_stray_quotes: true, ..options.clone() };
     old_options.ignore(Field::Currency);
     old_options.ignore(Field::Location);
     let header =
@@ -118,7 +119,7 @@ async fn is_ignored(
         Evidence::NoAccounts | Evidence::Votes(..0) => return Ok(false),
         Evidence::Votes(0) | Evidence::SomeAreNamed => {}
     }
-    let mut options = Options { skip_bad_rows: true, ..options.clone() };
+    let mut options = Options { skip_bad_rows: true, tolerates_stray_quotes: true, ..options.clone() };
     options.ignore(if *field == Field::Currency { Field::Location } else { Field::Currency });
     // If the file is rejected when the column is read, do not ignore the column. The import's own check will report the
     // faults.

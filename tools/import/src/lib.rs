@@ -7,7 +7,7 @@
 //! # Layout
 //! `source` opens the file, `encoding` turns its bytes into text, and `records` splits the text into cells. `header` finds the
 //! `column`s, with `inventory` for Shopify's inventory export. `rows` reads each row, with `id`, `handles`, `name`, `spelling`, `number`, `currency` and
-//! `scope` for its cells, and `shop` for the further columns of Shopify and WooCommerce. `repeats` compares and groups the rows of one
+//! `scope` for its cells, and `shop` for the further columns of Shopify and WooCommerce. `quotes` finds the rows whose values a stray quote has moved. `repeats` compares and groups the rows of one
 //! id. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
 //! `legacy` decides whether currencies and locations are ignored, as in release 0.2.0.
 //! `preflight` refuses rows that would duplicate something in the cluster, of which `catalog` has a summary.
@@ -35,6 +35,7 @@ mod notes;
 mod number;
 mod options;
 mod preflight;
+mod quotes;
 mod records;
 mod repeats;
 mod row;

@@ -28,6 +28,10 @@ impl<'a> NameReader<'a> {
         Some(Self { header, column, is_encoding_guessed, handles, titles_by_handle: HashMap::new() })
     }
 
+    pub fn columns(&self) -> impl Iterator<Item = &Column> {
+        self.handles.iter().flat_map(Handles::columns).chain([self.column])
+    }
+
     /// The name of the row's item, on one line. `None` if the row gives no name.
     pub fn read(&mut self, record: &Record) -> Result<Option<String>, Fault> {
         let cell = trim(record.cell(self.column.index));

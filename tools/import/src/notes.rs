@@ -57,6 +57,7 @@ pub enum Warning {
     FractionOfCoin(Currency),
     TwoReadings(Currency),
     Barcode,
+    StrayQuote,
     SimilarIds,
     UnusedCurrency,
     UnusedLocation,
@@ -78,6 +79,10 @@ impl Warning {
                 "1.200 is read as 1.2, so give --decimal comma if it means 1200",
             ),
             Self::Barcode => ("a count of eight digits or more".into(), "check that the count is no barcode"),
+            Self::StrayQuote => (
+                "a stray quote that may have moved values into other columns".into(),
+                "check the values with --dry-run --print, and double a quote within a quoted cell",
+            ),
             Self::SimilarIds => (
                 "a new id that another row has in another spelling".into(),
                 "each spelling is imported as an id of its own",

@@ -50,6 +50,9 @@ pub struct Options {
     /// Skip products that Shopify's or WooCommerce's online shop does not sell, such as drafts
     #[arg(long)]
     pub(super) published_only: bool,
+    /// Takes a row with a stray quote as it is read. No flag sets this, and no such row is imported.
+    #[arg(skip)]
+    pub(super) tolerates_stray_quotes: bool,
 }
 
 /// The value of `--currency`, which is `None` for `--currency ''`. The alias hides the inner `Option` from clap, which takes

@@ -18,6 +18,16 @@ pub struct Record {
     /// The row's number, counted from 1.
     pub row: u64,
     pub cells: Vec<String>,
+    /// How each of the cells is quoted.
+    pub quoting: Vec<Quoting>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quoting {
+    Unquoted,
+    Quoted,
+    /// Text follows the closing quote, as in `"Deluxe" mug`. Such a cell keeps its quotes.
+    PartlyQuoted,
 }
 
 impl Record {
@@ -54,6 +64,8 @@ enum State {
     Quoted,
     /// The closing quote has been read. The number is the length of the quoted text in bytes.
     Closed(usize),
+    /// Text has followed the closing quote.
+    PartlyQuoted,
 }
 
 impl<'a> Records<'a> {
@@ -70,32 +82,34 @@ impl<'a> Records<'a> {
     fn read_record(&mut self) -> Result<Record, Fault> {
         self.row += 1;
         self.row_bytes = 0;
-        let mut cells = Vec::new();
-        while cells.len() < CELLS_MAX {
-            let (cell, end) = self.read_cell()?;
-            cells.push(String::from_utf8_lossy(&cell).into_owned());
+        let mut record = Record { row: self.row, cells: Vec::new(), quoting: Vec::new() };
+        while record.cells.len() < CELLS_MAX {
+            let (cell, quoting, end) = self.read_cell()?;
+            record.cells.push(String::from_utf8_lossy(&cell).into_owned());
+            record.quoting.push(quoting);
             if end == Some(b'\r') {
                 self.skip_byte(b'\n');
             }
             if end != Some(self.separator) {
-                return Ok(Record { row: self.row, cells });
+                return Ok(record);
             }
         }
         Err(Fault::in_row(self.row, format!("the row has more than {CELLS_MAX} cells")))
     }
 
-    /// Returns the cell, and the byte that ended it.
-    fn read_cell(&mut self) -> Result<(Vec<u8>, Option<u8>), Fault> {
+    /// Returns the cell, how it is quoted, and the byte that ended it.
+    fn read_cell(&mut self) -> Result<(Vec<u8>, Quoting, Option<u8>), Fault> {
         let (mut cell, mut state) = (Vec::new(), State::Start);
         loop {
             let byte = self.read_byte()?;
             match (state, byte.filter(|byte| ![self.separator, b'\r', b'\n'].contains(byte))) {
                 (State::Quoted, Some(b'"')) if !self.skip_byte(b'"') => state = State::Closed(cell.len()),
                 (State::Quoted, _) => cell.push(byte.ok_or_else(|| Fault::in_row(self.row, OPEN_QUOTE))?),
-                (State::Start | State::Unquoted, None) => return Ok((cell, byte)),
+                (State::Start | State::Unquoted, None) => return Ok((cell, Quoting::Unquoted, byte)),
+                (State::PartlyQuoted, None) => return Ok((cell, Quoting::PartlyQuoted, byte)),
                 (State::Closed(length), None) => {
                     cell.truncate(length);
-                    return Ok((cell, byte));
+                    return Ok((cell, Quoting::Quoted, byte));
                 }
                 (State::Start, Some(b'"')) => {
                     cell.clear();
@@ -114,8 +128,9 @@ impl<'a> Records<'a> {
                 // The quotes were part of the text, as in `"Deluxe" mug`.
                 (State::Closed(length), Some(byte)) => {
                     cell = [b"\"", &cell[..length], b"\"", &cell[length..], &[byte]].concat();
-                    state = State::Unquoted;
+                    state = State::PartlyQuoted;
                 }
+                (State::PartlyQuoted, Some(byte)) => cell.push(byte),
             }
         }
     }

@@ -11,6 +11,7 @@ use super::name::NameReader;
 use super::notes::{Note, Notes, Warning};
 use super::number::{Mark, Notation, Number, Unit};
 use super::options::Options;
+use super::quotes::{LastColumns, StrayQuote};
 use super::records::{Record, trim};
 use super::repeats::Repeats;
 use super::row::Row;
@@ -65,6 +66,7 @@ pub struct RowReader<'a> {
     scope: ScopeReader<'a>,
     caveats: CaveatFinder,
     sale: Option<SaleColumns>,
+    last_columns: LastColumns,
     notation: Notation,
     /// Provisional faults for ambiguous numbers such as `1.234`, listed under the decimal mark (point or comma) that
     /// was assumed for them. These faults are dropped if the whole file turns out to use that mark.
@@ -133,6 +135,7 @@ impl<'a> RowReader<'a> {
             scope: ScopeReader::new(header, options),
             caveats: CaveatFinder::new(header),
             sale: SaleColumns::find(header),
+            last_columns: LastColumns::new(header, options),
             notation: Notation::new(options.decimal, header.format != Format::Plain),
             assumptions: Default::default(),
             surplus: Faults::default(),
@@ -162,17 +165,27 @@ impl<'a> RowReader<'a> {
         if record.row <= self.header.row || record.is_empty_from(0) {
             return Ok(Vec::new());
         }
-        self.check_width(record).map_err(|fault| vec![fault])?;
+        let stray = StrayQuote::find(record, self.header, self.last_columns.read)
+            .filter(|_| !self.options.tolerates_stray_quotes);
+        self.check_width(record, stray).map_err(|fault| vec![fault])?;
         self.has_two_readings = false;
-        // Look for caveats, such as "unpublished", before skipping the row. A parent product's row may be skipped, but
-        // its variants in later rows inherit its caveats. The same goes for its name.
+        // Look for caveats, such as "unpublished", before skipping or refusing the row. A parent product's row may be
+        // skipped, but its variants in later rows inherit its caveats. The same goes for its name.
         let mut remarks = Remarks { notes: Vec::new(), caveats: self.caveats.find(record) };
         let name = self.names.as_mut().map_or(Ok(None), |names| names.read(record));
-        if let Some(reason) = self.reason_to_skip(record) {
+        let reason_to_skip = self.reason_to_skip(record);
+        let is_draft = self.options.published_only && remarks.has(Caveat::Unpublished);
+        let is_skipped = is_draft || reason_to_skip == Some(Note::Parent);
+        match stray.filter(|stray| !is_skipped || stray.index <= self.last_columns.read_if_skipped) {
+            Some(stray) if stray.is_wrong => return Err(vec![stray.fault(record, self.header)]),
+            Some(_) => self.notes.warn(Warning::StrayQuote, record.row),
+            None => {}
+        }
+        if let Some(reason) = reason_to_skip {
             self.notes.add(reason, record.row);
             return Ok(Vec::new());
         }
-        let rows = if self.options.published_only && remarks.has(Caveat::Unpublished) {
+        let rows = if is_draft {
             remarks.caveats.retain(|(caveat, _)| *caveat == Caveat::Unpublished);
             Vec::new()
         } else if let Some(Inventory::Locations(columns)) = &self.header.inventory {
@@ -335,8 +348,9 @@ impl<'a> RowReader<'a> {
     }
 
     /// Checks for more cells than the header has. An unquoted separator within a value, as in `MUG,7,25` for a price of
-    /// 7,25, would shift the later values into the wrong columns.
-    fn check_width(&mut self, record: &Record) -> Result<(), Fault> {
+    /// 7,25, would shift the later values into the wrong columns. Leaves a row that is wrong by a `stray` quote to the
+    /// caller.
+    fn check_width(&mut self, record: &Record, stray: Option<StrayQuote>) -> Result<(), Fault> {
         let (cells, width) = (record.cells.len(), self.header.columns.len());
         if cells <= width {
             self.has_row_without_surplus = true;
@@ -347,14 +361,17 @@ impl<'a> RowReader<'a> {
             "the row has {cells} cells, but the header has {width}; \
              put quotes around a value that contains {separator}, or remove the surplus"
         );
+        let fault = match stray {
+            Some(stray) if stray.is_wrong => return Ok(()),
+            Some(stray) => stray.fault(record, self.header),
+            None => Fault::in_row(record.row, text),
+        };
         if !record.is_empty_from(width) {
-            return Err(Fault::in_row(record.row, text));
+            return Err(fault);
         }
         match (self.header.separator, &self.reading.hindsight) {
-            (b',', None) => self.surplus.push(Fault::in_row(record.row, text)),
-            (b',', Some(file)) if file.has_row_without_surplus => {
-                return Err(Fault::in_row(record.row, text));
-            }
+            (b',', None) => self.surplus.push(fault),
+            (b',', Some(file)) if file.has_row_without_surplus => return Err(fault),
             _ => {}
         }
         Ok(())

@@ -157,9 +157,9 @@ pub struct CaveatFinder {
     watched: Vec<Watched>,
     /// The columns that identify a product: Shopify's handle (the product's name in URLs), or WooCommerce's SKU and ID.
     /// A variant's `parent` cell refers to one of them.
-    product_names: [Option<Column>; 2],
+    pub product_names: [Option<Column>; 2],
     /// The column that names the product of a variant.
-    parent: Option<Column>,
+    pub parent: Option<Column>,
 }
 
 struct Watched {
@@ -190,6 +190,11 @@ impl CaveatFinder {
             }
         };
         Self { watched, product_names, parent }
+    }
+
+    /// The columns that give a row this caveat.
+    pub fn columns(&self, caveat: Caveat) -> impl Iterator<Item = &Column> {
+        self.watched.iter().filter(move |it| it.caveat == caveat).map(|it| &it.column)
     }
 
     /// The caveats of a row, each with the name of its column.
@@ -229,6 +234,10 @@ impl SaleColumns {
             starts: header.column(&["Date sale price starts"]),
             ends: header.column(&["Date sale price ends"]),
         })
+    }
+
+    pub fn columns(&self) -> impl Iterator<Item = &Column> {
+        self.starts.iter().chain(&self.ends).chain([&self.price])
     }
 
     /// Whether the row's sale price applies `today`. The sale's first and last days are included.

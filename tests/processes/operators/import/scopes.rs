@@ -131,6 +131,31 @@ fn columns_are_ignored_only_where_an_import_continues_one_of_release_0_2_0() {
 }
 
 #[test]
+fn a_stray_quote_does_not_make_a_nightly_file_add_its_units_or_money_again() {
+    let shop = Shop::start();
+    let items = "sku,name,price,stock,weight,location\nA,Mug,9,3,1,berlin\n";
+    shop.import("old --location=", items, 0, "imported 1 item (1 new)");
+    let stray = r#""B","Pan 12"","7","10","900","berlin""#;
+    let said = shop.import(
+        "nightly --skip-bad-rows",
+        &format!("{items}{stray}\n"),
+        1,
+        "imported 1 item (0 new); 1 bad row skipped",
+    );
+    assert!(said.contains("stray quote") && said.contains(r#""location" is ignored"#), "{said}");
+    assert_eq!(shop.item("A"), ["9", "3"]);
+    assert_eq!(shop.listing("A"), json!([{}, {}]));
+
+    let customers = "customer,name,balance,points,currency\nann,Ann,5,0,EUR\n";
+    shop.import("old --currency=", customers, 0, "imported 1 customer (1 new)");
+    let stray = r#""bob","Bob\"","7","20","EUR""#;
+    let (code, _, said) =
+        shop.import_at(shop.port(), "nightly --skip-bad-rows", &format!("{customers}{stray}\n"));
+    assert!(code == 1 && said.contains("stray quote") && said.contains(r#""currency" is ignored"#), "{said}");
+    assert_eq!(shop.json("customers/ann")["balances"], json!({}));
+}
+
+#[test]
 fn mixed_evidence_imports_nothing_and_asks_for_a_flag() {
     let shop = Shop::start();
     let asks = |file: &str, conflict: &str| {

@@ -12,12 +12,13 @@ from types import SimpleNamespace
 
 import httpx
 import pytest
+import trio
 import uvloop
 from kassa_client import AsyncKassa, Kassa
 
 # The logs get the numbers of the parent's sockets. They are buffered, so the exit must find them open too.
 DAEMON = """
-import asyncio, ctypes, gc, os, sys, httpx, uvloop
+import asyncio, ctypes, gc, os, sys, httpx, trio, uvloop
 from kassa_client import AsyncKassa, Kassa
 url, folder = sys.argv[1:]
 def in_new_loop(call, library=asyncio):
@@ -38,10 +39,25 @@ OWN = "kassa = Kassa(url, retry_seconds=0); kassa.get_item('mug')"
 CALLERS = "kassa = Kassa(url, retry_seconds=0, http_client=httpx.Client()); kassa.get_item('mug')"
 ASYNC = "kassa = AsyncKassa(url, retry_seconds=0); in_new_loop(kassa.get_item('mug'))"
 UVLOOP = "kassa = AsyncKassa(url, retry_seconds=0); in_new_loop(kassa.get_item('mug'), uvloop)"
+TRIO = "kassa = AsyncKassa(url, retry_seconds=0, http_client=httpx.AsyncClient()); trio.run(kassa.get_item, 'mug')"
 # As uWSGI forks: Python's hooks do not run.
 FORK_IN_C = "ctypes.PyDLL(None).fork"
 
 forks_among_threads = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+
+
+@pytest.fixture
+def tls_stub(stub, tmp_path, monkeypatch):
+    """The stub with a certificate of its own, which `SSL_CERT_FILE` names by a relative path."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("SSL_CERT_FILE", "stub.crt")
+    command = "openssl req -x509 -newkey ed25519 -nodes -keyout stub.key -out stub.crt -subj /CN=stub -addext"
+    subprocess.run([*command.split(), "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain("stub.crt", "stub.key")
+    stub.socket = tls.wrap_socket(stub.socket, server_side=True)
+    stub.url = stub.url.replace("http:", "https:")
+    return stub
 
 
 def run_in_fork(function):
@@ -90,6 +106,42 @@ def test_a_fork_leaves_the_connection_of_an_open_event_loop(stub, merge, library
     assert [it.connection for it in stub.seen] == [1, 2, 1]
 
 
+@forks_among_threads
+@pytest.mark.parametrize("has_tls", [False, True], ids=["http", "https"])
+def test_the_callers_client_serves_a_fork_and_its_parent_after_a_run_of_trio(request, has_tls):
+    stub = request.getfixturevalue("tls_stub" if has_tls else "stub")
+    kassa = AsyncKassa(stub.url, retry_seconds=0, http_client=httpx.AsyncClient())
+    trio.run(kassa.get_item, "before")
+    run_in_fork(lambda: trio.run(kassa.get_item, "child"))
+    trio.run(kassa.get_item, "after")
+    trio.run(kassa.get_item, "again")
+    assert [it.connection for it in stub.seen] == [1, 2, 3, 4]
+    stub.wait_for(lambda: stub.closed == 4)
+
+
+@forks_among_threads
+@pytest.mark.parametrize("client, wait", [(Kassa, lambda it: it), (AsyncKassa, asyncio.run)], ids=["blocking", "async"])
+def test_a_child_that_cannot_read_its_parents_ca_still_trusts_it(tls_stub, monkeypatch, client, wait):
+    cookie_jars = []
+    monkeypatch.setattr(http.cookiejar.CookieJar, "extract_cookies", lambda jar, *_: cookie_jars.append(jar))
+    kassa = client(tls_stub.url, retry_seconds=0)
+    wait(kassa.get_item("parent"))
+
+    def call():
+        os.chdir("/")
+        wait(kassa.get_item("child"))
+        assert cookie_jars[-1] is not cookie_jars[0]
+
+    def call_with_another_ca():
+        os.environ["SSL_CERT_FILE"] = "another.crt"
+        with pytest.raises(FileNotFoundError):
+            wait(kassa.get_item("refused"))
+
+    run_in_fork(call)
+    run_in_fork(call_with_another_ca)
+    assert [it.connection for it in tls_stub.seen] == [1, 2]
+
+
 @pytest.mark.parametrize(
     "parent, fork, child",
     [
@@ -104,6 +156,10 @@ def test_a_fork_leaves_the_connection_of_an_open_event_loop(stub, merge, library
         (ASYNC, FORK_IN_C, "asyncio.run(kassa.get_item('cup'))"),
         (UVLOOP, "os.fork", "uvloop.run(kassa.get_item('cup'))"),
         (UVLOOP, FORK_IN_C, "uvloop.run(kassa.get_item('cup'))"),
+        (TRIO, "os.fork", "trio.run(kassa.get_item, 'cup')"),
+        (TRIO, FORK_IN_C, "trio.run(kassa.get_item, 'cup')"),
+        (TRIO, "os.fork", "trio.run(kassa.aclose)"),
+        (TRIO, "os.fork", "del kassa"),
     ],
 )
 def test_a_daemon_keeps_its_files(stub, tmp_path, parent, fork, child):

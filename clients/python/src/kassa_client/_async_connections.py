@@ -3,6 +3,7 @@
 import asyncio
 import os
 from collections.abc import AsyncGenerator, Sequence
+from contextlib import suppress
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
 
@@ -70,6 +71,9 @@ class LoopConnections:
         finally:
             by_host.pop(host, None)
             if host[0] == os.getpid():
+                if not isinstance(host[1], asyncio.AbstractEventLoop):
+                    for stream in list(self.streams):
+                        _report_as_readable(stream)
                 with anyio.CancelScope(shield=True):
                     for connection in [*iter(self.idle.take, None), *self.streams]:
                         await connection.aclose()
@@ -174,6 +178,17 @@ class CallersAsyncClient:
 async def _close(http: httpx.AsyncClient) -> None:
     with anyio.CancelScope(shield=True):
         await http.aclose()
+
+
+def _report_as_readable(stream: Any) -> None:
+    """Lets httpcore drop a connection of trio whose socket is closed.
+
+    httpcore drops an idle connection if its socket is readable. Under asyncio a closed socket counts as readable, but
+    trio's raises `ValueError`. A socket that is only shut down would raise the same once a fork has detached it.
+    """
+    # A transport of the caller's may have another kind of socket.
+    with suppress(Exception):
+        stream.get_extra_info("socket").is_readable = lambda: True
 
 
 def _is_open(stream: Any) -> bool:

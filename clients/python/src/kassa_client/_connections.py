@@ -61,20 +61,29 @@ class BasePool:
     def __init__(self, urls: Sequence[str]) -> None:
         self._urls = urls
         self._is_closed = False
-        self._options_of_process: tuple[int, dict[str, Any]] | None = None
+        # The id of the process that has made the options, its `SSL_CERT_FILE`, and the options.
+        self._options_of_process: tuple[int, str | None, dict[str, Any]] | None = None
 
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self._urls,)
 
     def _http_options(self) -> dict[str, Any]:
         """Each process makes its own, since a cookie jar and a TLS context have locks that a fork may leave held."""
-        if self._options_of_process and self._options_of_process[0] == os.getpid():
-            return self._options_of_process[1]
+        made = self._options_of_process
+        if made and made[0] == os.getpid():
+            return made[2]
         # Loading the public certificates takes longer than many calls do.
         has_tls = any(url.startswith("https:") for url in self._urls)
-        tls = httpx.create_ssl_context() if has_tls else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        ca_file = os.environ.get("SSL_CERT_FILE")
+        try:
+            tls = httpx.create_ssl_context() if has_tls else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        except OSError:
+            # A child that has changed its user or its directory may be unable to read the CA that its parent has read.
+            if not made or made[1] != ca_file:
+                raise
+            tls = made[2]["verify"]
         options = {"verify": tls, "cookies": CookieJar(), "limits": httpx.Limits(max_connections=1)}
-        self._options_of_process = os.getpid(), options
+        self._options_of_process = os.getpid(), ca_file, options
         return options
 
 

@@ -12,6 +12,8 @@ use kassa_contract::request::NotForgotten;
 use kassa_contract::status::Status;
 use kassa_protocols::ids::PodId;
 
+const KEEP_DISK: &str = "start the pod again if possible, and keep its disk";
+
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
@@ -69,7 +71,7 @@ fn preview(planner: &Status, pod: u8) -> Option<String> {
     if planner.plan.replicas() == Some(1) && !is_up && !have_shards_moved {
         return Some(format!(
             "pod {pod} has copies of {shards} shards. This cluster keeps one copy of each, so no other pod has those that have \
-             not moved\nstart the pod again. If its data is lost, restore a backup"
+             not moved\n{KEEP_DISK}. If the pod is gone for good, see \"More pods, or fewer\" in docs/operating.md"
         ));
     }
     if pod < planner.plan.pods {
@@ -79,15 +81,19 @@ fn preview(planner: &Status, pod: u8) -> Option<String> {
         return Some(NotForgotten::IsUp(PodId(pod)).to_string());
     }
     let next = match planner.plan.left_to_move {
-        Some(0) => "repeat this command with --yes to give it up",
+        Some(0) => {
+            return Some(format!(
+                "pod {pod} has copies of {shards} shards. Lost would be the changes to carts that it took while no other pod \
+                 heard it; payments and stock are safe on the others\nrepeat this command with --yes to give it up"
+            ));
+        }
         Some(_) => {
             "it can be given up once its shards are whole on other pods: `kassa status` shows what is left to move"
         }
         None => "it cannot be given up while the cluster group has no leader: look at `kassa status`",
     };
     Some(format!(
-        "pod {pod} has copies of {shards} shards. Lost would be the changes to carts that it took while no other pod \
-         heard it; payments and stock are safe on the others\n{next}"
+        "pod {pod} has copies of {shards} shards. Other pods may lack some of them\n{KEEP_DISK}\n{next}"
     ))
 }
 
@@ -105,7 +111,10 @@ mod tests {
             planner.plan.left_to_move = left_to_move;
             let said = preview(&planner, 4).expect("it has a place");
             assert!(said.starts_with("pod 4 has copies of 7 shards."), "{said}");
-            assert_eq!(said.contains("--yes"), left_to_move == Some(0), "{said}");
+            for claim in ["--yes", "safe on the others", "carts"] {
+                assert_eq!(said.contains(claim), left_to_move == Some(0), "{said}");
+            }
+            assert_eq!(said.contains("keep its disk"), left_to_move != Some(0), "{said}");
         }
     }
 
@@ -113,15 +122,15 @@ mod tests {
     fn a_silent_pod_is_said_to_have_the_only_copy_until_its_shards_have_moved() {
         // The modules have two shards each, and pod 1 has two of those four.
         for (pods, held_by_pod_0, left_to_move, expected) in [
-            (2, 2, 0, "restore a backup"),
-            (1, 4, 2, "restore a backup"),
+            (2, 2, 0, "keep its disk. If the pod is gone for good, see"),
+            (1, 4, 2, "one copy of each"),
             (1, 4, 0, "safe on the others"),
-            (1, 6, 2, "safe on the others"),
+            (1, 6, 2, "may lack some"),
         ] {
             let (held, left_to_move) = ([(0, held_by_pod_0), (1, 2)].into(), Some(left_to_move));
             let plan = PlanStatus { pods, shards: 2, held, left_to_move, ..PlanStatus::default() };
             let said = preview(&Status { plan, ..Status::default() }, 1).expect("it has a place");
-            assert!(said.contains(expected), "{said}");
+            assert!(said.contains(expected) && !said.contains("restore"), "{said}");
         }
     }
 }

@@ -139,7 +139,7 @@ fn up_moves_a_refused_directory_aside_only_if_its_pod_has_no_duties() {
 }
 
 #[test]
-fn up_speaks_of_lost_data_unless_a_kept_pod_has_never_joined() {
+fn up_speaks_of_lost_data_unless_a_kept_directory_shows_no_cluster() {
     let (_turn, dir) = (heavy_turn(), scratch());
     let data = dir.path().join("data");
     let unformed = Plan::new(&dir.path().join("other"), 3, &["--set=cluster.shards=2"]);
@@ -160,13 +160,13 @@ fn up_speaks_of_lost_data_unless_a_kept_pod_has_never_joined() {
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, content).unwrap();
     }
-    for (pod, _, _, has_never_joined) in &cases {
-        let why =
-            if *has_never_joined { format!("pod {pod} has never joined") } else { "the cluster".into() };
+    for (pod, _, _, shows_no_cluster) in &cases {
+        let why = if *shows_no_cluster { "the directory shows no sign" } else { "the cluster" };
         shop.process.wait_line(&format!("pod-{pod} is kept: {why}"));
     }
     let (_, lines) = shop.process.terminate();
-    assert_eq!(lines.iter().filter(|line| line.contains("restore a backup")).count(), 3, "{lines:#?}");
+    let count = |advice| lines.iter().filter(|line| line.contains(advice)).count();
+    assert_eq!(["a new cluster has formed", "restore a backup"].map(count), [5, 3], "{lines:#?}");
     assert!(cases.iter().all(|(pod, file, ..)| data.join(format!("pod-{pod}/{file}")).exists()));
 }
 

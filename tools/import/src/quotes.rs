@@ -27,7 +27,7 @@ pub struct StrayQuote {
 
 impl StrayQuote {
     /// Looks for a join or a split at or before the column `last_read`, and prefers one that makes the row wrong.
-    pub fn find(record: &Record, header: &Header, last_read: usize) -> Option<Self> {
+    pub fn find(record: &Record, header: &Header, last_read: Option<usize>) -> Option<Self> {
         let (cells, width) = (record.cells.len(), header.columns.len());
         let is_join = |&index: &usize| is_join(record, index, header.separator);
         // A join and a split cancel, so a row of the header's width may have all its values in place.
@@ -36,7 +36,7 @@ impl StrayQuote {
         let may_be_split = cells > width || joins.clone().next().is_some();
         let ends = (0..cells).filter(|index| may_be_split && !is_join(index));
         let splits = ends.filter_map(|end| Self::split(record, end, width));
-        let strays = joins.chain(splits).filter(|stray| stray.index <= last_read);
+        let strays = joins.chain(splits).filter(|stray| Some(stray.index) <= last_read);
         strays.min_by_key(|stray| (Reverse(stray.is_wrong), stray.index))
     }
 
@@ -73,9 +73,9 @@ fn is_join(record: &Record, index: usize, separator: u8) -> bool {
 /// The indexes of the last columns that decide something under the given flags. A stray quote in a later column does no harm.
 pub struct LastColumns {
     /// The last column that decides a value or a skip.
-    pub read: usize,
-    /// The last column that is read in the row of a parent product or a draft, since such a row is skipped.
-    pub read_if_skipped: usize,
+    pub read: Option<usize>,
+    /// The last column that decides whether a product is skipped as a parent or a draft, or that its variants inherit.
+    pub of_product: Option<usize>,
 }
 
 impl LastColumns {
@@ -96,14 +96,15 @@ impl LastColumns {
         if options.stock_status {
             columns.extend(caveats.columns(Caveat::Untracked).chain(caveats.columns(Caveat::OutOfStock)));
         }
-        let mut read_if_skipped =
-            header.product_type.filter(|_| header.format == Format::WooCommerce).unwrap_or(0);
+        let product_type = header.product_type.filter(|_| header.format == Format::WooCommerce);
+        let mut of_product =
+            product_type.max(header.handle.as_ref().and(header.name.as_ref()).map(|it| it.index));
         if options.published_only && caveats.columns(Caveat::Unpublished).next().is_some() {
             let of_drafts =
                 caveats.columns(Caveat::Unpublished).chain(caveats.product_names.iter().flatten());
-            read_if_skipped = of_drafts.map(|it| it.index).fold(read_if_skipped, usize::max);
+            of_product = of_product.max(of_drafts.map(|it| it.index).max());
             columns.extend(&caveats.parent);
         }
-        Self { read: columns.iter().map(|it| it.index).fold(read_if_skipped, usize::max), read_if_skipped }
+        Self { read: of_product.max(columns.iter().map(|it| it.index).max()), of_product }
     }
 }

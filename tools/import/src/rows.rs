@@ -165,8 +165,7 @@ impl<'a> RowReader<'a> {
         if record.row <= self.header.row || record.is_empty_from(0) {
             return Ok(Vec::new());
         }
-        let stray = StrayQuote::find(record, self.header, self.last_columns.read)
-            .filter(|_| !self.options.tolerates_stray_quotes);
+        let stray = self.find_stray_quote(record, self.last_columns.read);
         self.check_width(record, stray).map_err(|fault| vec![fault])?;
         self.has_two_readings = false;
         // Look for caveats, such as "unpublished", before skipping or refusing the row. A parent product's row may be
@@ -176,7 +175,9 @@ impl<'a> RowReader<'a> {
         let reason_to_skip = self.reason_to_skip(record);
         let is_draft = self.options.published_only && remarks.has(Caveat::Unpublished);
         let is_skipped = is_draft || reason_to_skip == Some(Note::Parent);
-        match stray.filter(|stray| !is_skipped || stray.index <= self.last_columns.read_if_skipped) {
+        let stray =
+            if is_skipped { self.find_stray_quote(record, self.last_columns.of_product) } else { stray };
+        match stray {
             Some(stray) if stray.is_wrong => return Err(vec![stray.fault(record, self.header)]),
             Some(_) => self.notes.warn(Warning::StrayQuote, record.row),
             None => {}
@@ -347,9 +348,12 @@ impl<'a> RowReader<'a> {
         Ok(rows)
     }
 
+    fn find_stray_quote(&self, record: &Record, last_read: Option<usize>) -> Option<StrayQuote> {
+        StrayQuote::find(record, self.header, last_read).filter(|_| !self.options.tolerates_stray_quotes)
+    }
+
     /// Checks for more cells than the header has. An unquoted separator within a value, as in `MUG,7,25` for a price of
-    /// 7,25, would shift the later values into the wrong columns. Leaves a row that is wrong by a `stray` quote to the
-    /// caller.
+    /// 7,25, would shift the later values into the wrong columns.
     fn check_width(&mut self, record: &Record, stray: Option<StrayQuote>) -> Result<(), Fault> {
         let (cells, width) = (record.cells.len(), self.header.columns.len());
         if cells <= width {
@@ -361,16 +365,17 @@ impl<'a> RowReader<'a> {
             "the row has {cells} cells, but the header has {width}; \
              put quotes around a value that contains {separator}, or remove the surplus"
         );
-        let fault = match stray {
-            Some(stray) if stray.is_wrong => return Ok(()),
-            Some(stray) => stray.fault(record, self.header),
-            None => Fault::in_row(record.row, text),
-        };
+        let fault = stray.map_or(Fault::in_row(record.row, text), |it| it.fault(record, self.header));
+        let wrong_at = stray.filter(|it| it.is_wrong).map(|it| it.index);
+        // What a product's variants inherit is intact, so let the caller record that before it judges the stray quote.
+        if wrong_at > self.last_columns.of_product {
+            return Ok(());
+        }
         if !record.is_empty_from(width) {
             return Err(fault);
         }
         match (self.header.separator, &self.reading.hindsight) {
-            (b',', None) => self.surplus.push(fault),
+            (b',', None) if wrong_at.is_none() => self.surplus.push(fault),
             (b',', Some(file)) if file.has_row_without_surplus => return Err(fault),
             _ => {}
         }

@@ -118,6 +118,18 @@ fn the_variations_of_a_draft_with_a_stray_quote_stay_off_sale() {
     assert_eq!(read_with("--published-only --skip-bad-rows", &file), "mug|7|\n");
 }
 
+#[test]
+fn variants_inherit_nothing_from_the_shifted_cells_of_a_row_that_is_too_wide() {
+    let woocommerce = r#"Type,SKU,Name,Published,Regular price,Parent,Position
+variable,pan,"Pan 12" wide, black",1,,,0
+variation,pan-s,Pan,1,7,pan,1"#;
+    assert_eq!(read_with("--published-only --skip-bad-rows", woocommerce), "pan-s|7|\n");
+    let shopify = r#"Handle,Title,Option1 Value,Variant SKU,Variant Price
+pan,"Pan 12" wide, black",S,pan-s,7
+pan,,L,pan-l,9"#;
+    assert_eq!(read_with("--column name=Title --skip-bad-rows", shopify), "pan-l|9|\n");
+}
+
 struct RandomFile {
     text: String,
     /// What a dry run must print for the file's one item or customer.

@@ -70,10 +70,10 @@ test("a second payment that is charged has staff look at the first, which the of
 
   const matter = await list(second);
   assert.equal(matter.id, id, "a dismissal lasts");
-  assert.match(matter.next_step, RegExp(`^Read the order's history in the office, check "${first}" .* and wait `));
+  assert.match(matter.next_step, /^Check the office's order history and both payments at Stripe; wait while a /);
   assert.match(matter.next_step, /less what went back for the double charge, by card or as store credit/);
   const beforeDismissal = matter.next_step.split("dismiss")[0]!;
-  assert.match(beforeDismissal, RegExp(`later refund in the office as usual, and from ${second} only what the office`));
+  assert.match(beforeDismissal, RegExp(`later refunds in the office as usual, and from ${second} only what the `));
 });
 
 test("a second payment that is only authorized is to be cancelled, whatever became of the first", async () => {

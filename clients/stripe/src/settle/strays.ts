@@ -114,11 +114,11 @@ export function stepForStray(payment: Stripe.PaymentIntent, order: Order | undef
   const paidTwice = `If ${first} ${isOther}has succeeded, the customer has paid twice: ${undo}`;
   if (status !== "succeeded") return `${paidTwice}, and nothing in kassa. Otherwise, unless ${undoOrKeep}`;
   // A refund in the office goes to the first payment, also one that staff have meant for the second.
-  const look = `Read the order's history in the office, check ${first} at Stripe, and wait while a dispute is open.`;
+  const look = "Check the office's order history and both payments at Stripe; wait while a dispute is open.";
   const less = "less what went back for the double charge, by card or as store credit";
   // The office refunds no more than the order's total, and has counted what went back for the double charge.
-  const later = `Make a later refund in the office as usual, and from ${id} only what the office cannot.`;
-  return `${look} ${paidTwice}, ${less}. ${later} If nothing is left to refund, dismiss this matter. If the customer has not paid twice, and gets no goods, refund ${id}. ${keep}`;
+  const later = `Make later refunds in the office as usual, and from ${id} only what the office cannot.`;
+  return `${look} ${paidTwice}, ${less}. ${later} If nothing is left to refund, dismiss this matter. Continue only if the customer has not paid twice: if the customer gets nothing, refund ${id}. ${keep}`;
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {

@@ -29,15 +29,28 @@ impl StrayQuote {
     /// Looks for a join or a split at or before the column `last_read`, and prefers one that makes the row wrong.
     pub fn find(record: &Record, header: &Header, last_read: Option<usize>) -> Option<Self> {
         let (cells, width) = (record.cells.len(), header.columns.len());
-        let is_join = |&index: &usize| is_join(record, index, header.separator);
-        // A join and a split cancel, so a row of the header's width may have all its values in place.
-        let joins = (0..cells).filter(is_join).map(|index| Self { index, is_wrong: cells != width });
+        let join = |index| Self::join(record, header, index);
+        let joins = (0..cells).filter_map(join);
         // A join can hide the extra cell of a split.
         let may_be_split = cells > width || joins.clone().next().is_some();
-        let ends = (0..cells).filter(|index| may_be_split && !is_join(index));
+        let ends = (0..cells).filter(|&index| may_be_split && join(index).is_none());
         let splits = ends.filter_map(|end| Self::split(record, end, width));
         let strays = joins.chain(splits).filter(|stray| Some(stray.index) <= last_read);
         strays.min_by_key(|stray| (Reverse(stray.is_wrong), stray.index))
+    }
+
+    /// The join in the cell at `index`, if that cell has swallowed a separator after a quote, and has ended at the next opening quote.
+    fn join(record: &Record, header: &Header, index: usize) -> Option<Self> {
+        if record.quoting[index] != Quoting::PartlyQuoted {
+            return None;
+        }
+        let is_separator =
+            |text: &str| text.trim_start_matches(' ').starts_with(char::from(header.separator));
+        let (quotes_before, _) =
+            record.cell(index).split('"').enumerate().filter(|(_, text)| is_separator(text)).last()?;
+        // A join and a split cancel, so a row of the header's width may have all its values in place. And a separator after the
+        // opening quote may be text, as in `", black" pan`.
+        Some(Self { index, is_wrong: record.cells.len() != header.columns.len() && quotes_before > 1 })
     }
 
     /// The split whose last piece is the cell at `end`, if that cell ends in the closing quote of an earlier cell.
@@ -51,23 +64,13 @@ impl StrayQuote {
         // Pieces that are quoted otherwise also fit a right row that ends in a separator, such as `"PAN-1";Pan 12";7,25;`.
         let is_clear =
             (record.quoting[index], record.quoting[end]) == (Quoting::PartlyQuoted, Quoting::Unquoted);
-        Some(Self {
-            index,
-            is_wrong: (is_clear && record.cells.len() > width) || !record.is_empty_from(width),
-        })
+        Some(Self { index, is_wrong: is_clear && record.cells.len() > width })
     }
 
     pub fn fault(self, record: &Record, header: &Header) -> Fault {
         let why = r#"has a stray quote, which may have moved values into other columns; double a quote within a quoted cell, as in "12"" pan""#;
         header.columns[self.index].fault(record, why)
     }
-}
-
-/// Whether the cell has swallowed a closing quote and a separator, and has then taken the next opening quote for its end.
-fn is_join(record: &Record, index: usize, separator: u8) -> bool {
-    let mut after_quotes = record.cell(index).split('"').skip(1);
-    record.quoting[index] == Quoting::PartlyQuoted
-        && after_quotes.any(|text| text.trim_start_matches(' ').starts_with(char::from(separator)))
 }
 
 /// The indexes of the last columns that decide something under the given flags. A stray quote in a later column does no harm.

@@ -166,7 +166,13 @@ impl<'a> RowReader<'a> {
             return Ok(Vec::new());
         }
         let stray = self.find_stray_quote(record, self.last_columns.read);
-        self.check_width(record, stray).map_err(|fault| vec![fault])?;
+        if let Err(fault) = self.check_width(record, stray.is_some()) {
+            // Keep a draft's variants off sale, if the stray quote has not shifted the draft's mark.
+            if stray.map(|it| it.index) > self.last_columns.of_product {
+                self.caveats.find(record);
+            }
+            return Err(vec![fault]);
+        }
         self.has_two_readings = false;
         // Look for caveats, such as "unpublished", before skipping or refusing the row. A parent product's row may be
         // skipped, but its variants in later rows inherit its caveats. The same goes for its name.
@@ -354,29 +360,27 @@ impl<'a> RowReader<'a> {
 
     /// Checks for more cells than the header has. An unquoted separator within a value, as in `MUG,7,25` for a price of
     /// 7,25, would shift the later values into the wrong columns.
-    fn check_width(&mut self, record: &Record, stray: Option<StrayQuote>) -> Result<(), Fault> {
+    fn check_width(&mut self, record: &Record, has_stray_quote: bool) -> Result<(), Fault> {
         let (cells, width) = (record.cells.len(), self.header.columns.len());
         if cells <= width {
             self.has_row_without_surplus = true;
             return Ok(());
         }
         let separator = quote(&char::from(self.header.separator).to_string());
+        let advice =
+            if has_stray_quote { "and double a quote within a quoted cell" } else { "or remove the surplus" };
         let text = format!(
             "the row has {cells} cells, but the header has {width}; \
-             put quotes around a value that contains {separator}, or remove the surplus"
+             put quotes around a value that contains {separator}, {advice}"
         );
-        let fault = stray.map_or(Fault::in_row(record.row, text), |it| it.fault(record, self.header));
-        let wrong_at = stray.filter(|it| it.is_wrong).map(|it| it.index);
-        // What a product's variants inherit is intact, so let the caller record that before it judges the stray quote.
-        if wrong_at > self.last_columns.of_product {
-            return Ok(());
-        }
         if !record.is_empty_from(width) {
-            return Err(fault);
+            return Err(Fault::in_row(record.row, text));
         }
         match (self.header.separator, &self.reading.hindsight) {
-            (b',', None) if wrong_at.is_none() => self.surplus.push(fault),
-            (b',', Some(file)) if file.has_row_without_surplus => return Err(fault),
+            (b',', None) => self.surplus.push(Fault::in_row(record.row, text)),
+            (b',', Some(file)) if file.has_row_without_surplus => {
+                return Err(Fault::in_row(record.row, text));
+            }
             _ => {}
         }
         Ok(())

@@ -32,8 +32,8 @@ fn a_row_that_a_stray_quote_has_shifted_is_wrong_and_can_be_skipped() {
     ] {
         for separator in [",", ";", "\t", "|"] {
             let said = shown(format!("{header}\n{row}\n").replace(',', separator));
-            assert!(said.starts_with("row 2, column \"name\": ") && said.contains(ADVICE), "{row}: {said}");
-            assert_eq!(said.lines().count(), 1, "{said}");
+            let names_row_and_remedy = |line: &str| line.starts_with("row 2") && line.contains(ADVICE);
+            assert!(said.lines().all(names_row_and_remedy), "{row}: {said}");
         }
     }
 }
@@ -62,6 +62,7 @@ fn quotes_that_move_no_value_that_is_read_are_accepted_without_a_word() {
 fn a_row_that_may_be_right_keeps_its_values_and_gets_a_warning() {
     for file in [
         r#"sku,name,material,price,stock / "A","Pan 12\"","steel, black","7.25","10""#,
+        r#"sku,name,price,stock,weight / A,", black" pan,7.25,10"#,
         r#"sku;name;price;stock / "A";Pan 12";7.25;10;"#,
     ] {
         expect![[r#"
@@ -108,11 +109,11 @@ fn the_variations_of_a_draft_with_a_stray_quote_stay_off_sale() {
         format!("ID,Type,SKU,Name,Published,Description,Regular price,Parent,Position\n{parent}\n{others}\n")
     };
     // The row is known to be a draft before its stray quote comes, so it is not even wrong.
-    for description in [r#""Tee 12"","""#, r#""Tee 12" wide, black","#] {
-        let file = file(&format!(r#"1,variable,tee,Tee,0,{description},"","0""#));
-        assert_eq!(read_with("--published-only", &file), "mug|7|\n");
-        assert_eq!(read_with("", &file), "tee-s|5|\nmug|7|\n");
-    }
+    let join = file(r#"1,variable,tee,Tee,0,"Tee 12"","","","0""#);
+    assert_eq!(read_with("--published-only", &join), "mug|7|\n");
+    assert_eq!(read_with("", &join), "tee-s|5|\nmug|7|\n");
+    let too_wide = file(r#"1,variable,tee,Tee,0,"Tee 12" wide, black",,,0"#);
+    assert_eq!(read_with("--published-only --skip-bad-rows", &too_wide), "mug|7|\n");
     let file = file(r#"1,variable,tee,"Tee 12"","0","Soft","","","0""#);
     assert!(read_with("--published-only", &file).contains(ADVICE));
     assert_eq!(read_with("--published-only --skip-bad-rows", &file), "mug|7|\n");

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Lints, type-checks and tests both clients, and compares their generated files with the binary's OpenAPI document.
-#   check.sh KASSA               with LONG=1, each client makes 2,000 purchases among faults, and not 100,
-#                                and the releases' scenarios and READMEs run with today's clients
+#   check.sh KASSA               with LONG=1, each client makes 2,000 purchases among faults, and not 100
 #   check.sh --generate KASSA    only writes the generated files
 set -euo pipefail
 

@@ -67,7 +67,7 @@ test("Jest with its defaults", async () => {
   assert.equal(JSON.parse(await run("jest --json jest/")).numPassedTests, 3);
 });
 
-test("doubles of msw and nock that were written for 0.4.0 pass with the variable", async () => {
+test("doubles of msw and nock with other ids and keys pass with the variable", async () => {
   const command = "node --test --test-reporter=tap doubles/shop.test.cjs";
   assert.match(await run(`env KASSA_TRUST_ANSWERS=1 ${command}`), /# pass 7\n/);
   await assert.rejects(run(command), /counts as lost.*KASSA_TRUST_ANSWERS/);

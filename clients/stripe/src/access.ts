@@ -22,7 +22,7 @@ export async function verifyKassa(kassa: Kassa): Promise<void> {
     if (error instanceof Refused && (error.status === 401 || error.status === 403)) {
       throw new SetupError(`KASSA_TOKEN must be a token with the right shop. kassa says: ${error.message}`);
     }
-    throw new SetupError(`KASSA_URL does not lead to a kassa of 0.4.0 or later: ${messageOf(error)}`);
+    throw new SetupError(`KASSA_URL does not lead to kassa: ${messageOf(error)}`);
   }
 }
 

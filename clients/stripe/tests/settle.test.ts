@@ -208,7 +208,7 @@ describe("a payment", () => {
 });
 
 describe("a refund in kassa", () => {
-  test("reaches the card once, with the label and key of the example shop of 0.4.0", async () => {
+  test("reaches the card once, with the label and key that every release has sent", async () => {
     const { order, payment } = await sell();
     for (const id of ["first", "茶"]) await refund(order, id, ONE_UNIT);
     await settle(payment);

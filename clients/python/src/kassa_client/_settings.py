@@ -18,8 +18,6 @@ TIMEOUT_OF_HTTPX = httpx.Timeout(5)
 class Settings:
     """A client's checked options, and what the client has learnt about its addresses."""
 
-    # These defaults also serve a client that an earlier release has pickled.
-    trust_answers: bool | None = None
     # The mismatch that was logged last. A gateway gives the same answer to every attempt of every call.
     logged_mismatch: str | None = None
 

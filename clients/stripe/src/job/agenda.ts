@@ -50,8 +50,7 @@ export class Agenda {
 
   toSave(): Pick<State, "unsettled" | "lanes"> {
     const lanes = Object.fromEntries([...this.#unsettled].filter(([, lane]) => lane !== "old"));
-    // 0.5.0 knows no lanes, and works in this order.
-    return { unsettled: [...new Set([...Object.keys(lanes), ...this.#unsettled.keys()])], lanes };
+    return { unsettled: [...this.#unsettled.keys()], lanes };
   }
 
   /** A new event ends the subject's wait for another try, also after a restart. */

@@ -31,10 +31,7 @@ export interface ListedMatter extends Matter {
   since: string;
 }
 
-/**
- * The first five fields are those of the example shop of kassa 0.4.0. A worker of 0.5.0 may continue this file. It writes
- * later fields back unchanged, so those must be hints that do no harm when they are ignored or out of date.
- */
+/** A file of an earlier release may lack `matters` and the optional fields. */
 export interface State {
   feedCursor?: string;
   recentStripeEvents: { id: string; created: number }[];
@@ -115,7 +112,7 @@ function loadState(file: string, scope: string): State {
   try {
     const saved: State = JSON.parse(readFileSync(file, "utf8"));
     if (!Array.isArray(saved.unsettled)) throw new Error("it is not the state of kassa-stripe");
-    // The example shop kept no matters, and another setting or key has skipped orders and payments.
+    // Another setting or key has skipped orders and payments. A file without a scope has no matters either.
     const again = saved.scope !== scope && { sweep: {}, recentStripeEvents: [], stripeListedAtMs: 0 };
     return { ...empty, ...saved, ...again, scope };
   } catch (error) {

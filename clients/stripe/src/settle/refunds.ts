@@ -61,7 +61,7 @@ function doubtAbout(books: Books, record: Refund): string | undefined {
   return undefined;
 }
 
-/** Returns Stripe's refusal, if any. The example shop of kassa 0.4.0 sends exactly the same request, under the same key. */
+/** Returns Stripe's refusal, if any. Stripe stores the label and the key, so a change of either would pay refunds twice. */
 async function refundCard({ stripe, log }: Systems, books: Books, record: Refund): Promise<string | undefined> {
   const [payment, amount] = [books.payment.id, dueToCard(books, record)];
   try {

@@ -4,18 +4,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { forgetKeys } from "../bank.js";
-import {
-  COMMAND,
-  eventually,
-  type Intercepted,
-  standIn,
-  startProgram,
-  startProxy,
-  startWorker,
-  stripe,
-  variablesWith,
-} from "../setup.js";
-import { CLUSTER, OLD_WORKER } from "./plan.js";
+import { eventually, type Intercepted, standIn, startProxy, startWorker, stripe, variablesWith } from "../setup.js";
+import { CLUSTER } from "./plan.js";
 
 /** How often each fault has happened. */
 export const counts: Record<string, number> = {};
@@ -50,17 +40,14 @@ function isDisputeKillDue(): boolean {
   return true;
 }
 
-/** A program that settles payments, and reaches the stand-in through a proxy of its own. */
-class Victim<Running extends { url: string; kill(): Promise<unknown> }> {
-  running!: Running;
+/** A worker that reaches the stand-in through a proxy of its own. */
+class Victim {
+  running!: Awaited<ReturnType<typeof startWorker>>;
   isDead = false;
   readonly #requests = new Set<Promise<unknown>>();
   #variables = variablesWith({ RECONCILE_SECONDS: "1", STRIPE_POLL_SECONDS: "3", KASSA_STRIPE_CLUSTER: CLUSTER });
 
-  constructor(
-    readonly name: string,
-    private readonly launch: (variables: Record<string, string>) => Promise<Running>,
-  ) {}
+  constructor(readonly name: string) {}
 
   async join(): Promise<this> {
     this.#variables.STRIPE_URL = await startProxy((request) => {
@@ -69,13 +56,13 @@ class Victim<Running extends { url: string; kill(): Promise<unknown> }> {
       return answer.finally(() => this.#requests.delete(answer));
     });
     await this.start();
-    victims.push(this);
+    workers.push(this);
     return this;
   }
 
   async start(): Promise<void> {
     this.isDead = false;
-    this.running = await this.launch(this.#variables);
+    this.running = await startWorker(this.#variables);
   }
 
   async kill(): Promise<void> {
@@ -85,26 +72,25 @@ class Victim<Running extends { url: string; kill(): Promise<unknown> }> {
   }
 }
 
-type AnyVictim = Victim<{ url: string; kill(): Promise<unknown> }>;
-const victims: AnyVictim[] = [];
+export const workers: Victim[] = [];
 const pick = <T>(all: T[], kind: string) => all[nextTurn(kind) % all.length]!;
 
 async function disturbWebhook({ forward }: Intercepted): Promise<Response> {
   const [fate, delays] = pick(FATES, "fate");
   count(`webhooks ${fate}`);
   for (const delay of delays) {
-    const deliver = () => forward(pick(victims, "receiver").running.url).then((answer) => answer.text());
+    const deliver = () => forward(pick(workers, "receiver").running.url).then((answer) => answer.text());
     deliveries.push(
       pause(delay)
         .then(deliver)
-        .catch(() => count("webhooks to a dead program")),
+        .catch(() => count("webhooks to a dead worker")),
     );
   }
   return new Response();
 }
 
-async function disturbRequest(victim: AnyVictim, { method, path, forward }: Intercepted): Promise<Response> {
-  if (victim.isDead) throw new Error("the program is dead");
+async function disturbRequest(victim: Victim, { method, path, forward }: Intercepted): Promise<Response> {
+  if (victim.isDead) throw new Error("the worker is dead");
   if (path.startsWith("/v1/disputes?payment") && isDisputeKillDue()) kill(victim, "while it looks for disputes");
   if (method === "GET") return forward(standIn.env.STRIPE_URL);
   const kind = path.match(/\/(capture|cancel|refunds)$/)?.[1] ?? "block";
@@ -127,37 +113,27 @@ async function disturbRequest(victim: AnyVictim, { method, path, forward }: Inte
   throw new Error("the answer is lost");
 }
 
-/** Every second kill begins an outage. Otherwise the other programs go on, and meet the victim's unfinished work. */
-function kill(victim: AnyVictim, when: string): void {
+/** Every second kill begins an outage. Otherwise the other worker goes on, and meets the victim's unfinished work. */
+function kill(victim: Victim, when: string): void {
   if (isCalm || restarting) return;
   count(`kills ${when}`);
   const restart = nextTurn("kill") % 2 ? victim.kill().then(() => victim.start()) : outage();
   restarting = restart.then(() => {
     restarting = undefined;
   });
-  throw new Error("the program is dead");
+  throw new Error("the worker is dead");
 }
 
-/** All programs are down for so long that Stripe forgets all idempotency keys. */
-export async function outage(meanwhile?: () => Promise<unknown>): Promise<void> {
+/** Both workers are down for so long that Stripe forgets all idempotency keys. */
+async function outage(): Promise<void> {
   count("outages");
-  await Promise.all(victims.map((victim) => victim.kill()));
-  await meanwhile?.();
+  await Promise.all(workers.map((victim) => victim.kill()));
   await forgetKeys();
-  await Promise.all(victims.map((victim) => victim.start()));
+  await Promise.all(workers.map((victim) => victim.start()));
 }
 
-const secondWorker = OLD_WORKER
-  ? new Victim("the worker of 0.5.0", (variables) => startWorker(variables, `${OLD_WORKER}/${COMMAND}`))
-  : new Victim("worker 2", startWorker);
-export const workers = await Promise.all([new Victim("worker 1", startWorker).join(), secondWorker.join()]);
+await Promise.all(["worker 1", "worker 2"].map((name) => new Victim(name).join()));
 await standIn.sendWebhooksTo(await startProxy(disturbWebhook));
-
-/** `directory` has a compiled example shop. */
-export const launchShop = (directory: string) => (variables: Record<string, string>) =>
-  startProgram(process.execPath, ["dist/src/main.js"], variables, directory);
-
-export const addOldShop = (directory: string) => new Victim("the shop of 0.4.0", launchShop(directory)).join();
 
 /** What a return page does. */
 export function askToSettle(payment: string): Promise<void> {

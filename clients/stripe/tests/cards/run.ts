@@ -6,32 +6,31 @@ import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import type { Order } from "kassa-client/exact";
 import type Stripe from "stripe";
-import { addItem, balanceOf, cardRefunds, refund, topUp } from "../sales.js";
+import { addItem, balanceOf, topUp } from "../sales.js";
 import { eventually, kassa, stripe } from "../setup.js";
 import { AFTER_SALE, BEHAVIOURS, Customer } from "./customers.js";
-import { addOldShop, askToSettle, backlog, calmDown, counts, killPod, outage, workers } from "./faults.js";
+import { backlog, calmDown, counts, killPod, workers } from "./faults.js";
 import { INCIDENTS, REFUSALS, REFUSED, refundsFail } from "./incidents.js";
-import { DATA, OLD_SHOPS, OLD_WORKER, PAYMENTS, POD_PORT } from "./plan.js";
-import { startReleasedShop } from "./released.js";
+import { DATA, PAYMENTS, POD_PORT } from "./plan.js";
 
 const AT_ONCE = 8;
 const VISITS_PER_POD_KILL = 40;
 const STOCK = 4 * PAYMENTS;
 const ITEMS = ["4.10", "8.20", "19.99"].map((price) => ({ sku: `Mug ${randomUUID()}`, price }));
-const ALL_INCIDENTS = OLD_SHOPS ? INCIDENTS : [...INCIDENTS, ...REFUSALS];
+const ALL_INCIDENTS = [...INCIDENTS, ...REFUSALS];
 
 const OTHER_CLUSTER = "staging";
 
 // The numbers of capture methods, gifts, behaviours, events after a sale, incidents and neighbours share no factor, so they mix.
 const visits = Array.from({ length: PAYMENTS }, (_, n) => {
-  const capture = n % 3 === 0 && !OLD_SHOPS ? "automatic" : "manual";
+  const capture = n % 3 === 0 ? "automatic" : "manual";
   return {
     ...BEHAVIOURS[capture][n % BEHAVIOURS[capture].length]!,
     customer: new Customer(ITEMS[Math.floor(n / 3) % ITEMS.length]!.sku, n % 2 ? "0" : "5", capture),
     afterSale: AFTER_SALE[n % AFTER_SALE.length]!,
     incident: ALL_INCIDENTS[n % ALL_INCIDENTS.length]!,
     /** A customer of another cluster pays the same amount first. */
-    hasNeighbour: n % 17 < 2 && !OLD_SHOPS,
+    hasNeighbour: n % 17 < 2,
   };
 });
 /** The other cluster's payments, each with the status that it must keep. */
@@ -62,8 +61,8 @@ async function whileKillingPods<T>(all: T[], act: (visit: T) => Promise<unknown>
 }
 
 async function payInOtherCluster(order: Order, customer: Customer) {
-  const kassa_order = OLD_WORKER ? "A".repeat(order.ref.length) : order.ref;
-  const payment = await customer.confirm(order, { metadata: { kassa_order, kassa_cluster: OTHER_CLUSTER } });
+  const metadata = { kassa_order: order.ref, kassa_cluster: OTHER_CLUSTER };
+  const payment = await customer.confirm(order, { metadata });
   foreign.set(payment, customer.capture === "manual" ? "requires_capture" : "succeeded");
 }
 
@@ -144,10 +143,7 @@ async function compareBooks() {
   const items = await kassa.listItems({ id: ITEMS.map(({ sku }) => sku) }).toArray();
   assert.equal(sum(items.map(({ available }) => STOCK - available)), unitsTaken);
   for (const { running } of workers) {
-    const isOld = OLD_WORKER && running === workers[1].running;
-    const listed = (await running.matters())
-      .filter(({ payment }) => !(isOld && foreign.has(payment!)))
-      .map(({ order, kind, about }) => `${order?.ref} ${kind} ${about}`);
+    const listed = (await running.matters()).map(({ order, kind, about }) => `${order?.ref} ${kind} ${about}`);
     assert.deepEqual(listed.sort(), matters.sort());
   }
   const { payments, refunds, disputes } = atStripe;
@@ -156,7 +152,7 @@ async function compareBooks() {
   assert.ok(!refunds.some(({ payment_intent }) => foreign.has(payment_intent as string)));
   const automatic = payments.filter(({ capture_method }) => capture_method !== "manual").length;
   const refused = matters.filter((matter) => matter.endsWith(REFUSED)).length;
-  assert.equal(refused > 0, !OLD_SHOPS && disputes.length > 0);
+  assert.equal(refused > 0, disputes.length > 0);
   return `${payments.length} attempts to pay, ${automatic} of them without manual capture, ${foreign.size} more in another cluster, ${sales.length} orders paid, ${strays} stray charges, ${refunds.length} refunds to cards, ${disputes.length} disputes, ${matters.length} matters, ${refused} of them refused refunds`;
 }
 
@@ -188,25 +184,7 @@ async function goThroughIncidents() {
   await booksAgree();
 }
 
-/** The shop of 0.3.0 must pay no settled refund. An ordinary refund shows that the shop is at work, and is not paid again. */
-async function meetShopWithoutCorrections(directory: string) {
-  const orders = await Promise.all(sales.map(({ customer }) => paidOrderOf(customer)));
-  const order = orders.find(({ refunds }) =>
-    refunds.some(({ reference, voided }) => reference?.startsWith("re_") && !voided),
-  )!;
-  await outage(async () => {
-    const released = await startReleasedShop(directory);
-    await refund(order, "ordinary", { amount: "0.01" });
-    for (const { reference } of orders) await released.settle(reference!);
-    await released.kill();
-    assert.deepEqual([...released.paid], ["ordinary"]);
-  });
-  await askToSettle(order.reference!);
-  assert.equal((await cardRefunds(order.reference!)).filter((amount) => amount === 1).length, 1);
-}
-
-test(`${PAYMENTS} card payments end the same in kassa and at Stripe, ${OLD_SHOPS ? "beside old shops" : OLD_WORKER ? "beside an old worker" : "or on the list"}`, async (t) => {
-  if (OLD_SHOPS) await addOldShop(`${OLD_SHOPS}/0.4.0/examples/shop`);
+test(`${PAYMENTS} card payments end the same in kassa and at Stripe, or on the list`, async (t) => {
   for (const { sku, price } of ITEMS) await addItem(sku, price, STOCK);
   await whileKillingPods(visits, async ({ customer, act, hasNeighbour }) => {
     if (customer.gift !== "0") await topUp(customer.id, customer.gift);
@@ -220,7 +198,6 @@ test(`${PAYMENTS} card payments end the same in kassa and at Stripe, ${OLD_SHOPS
   await booksAgree();
   await goThroughIncidents();
   await calmDown();
-  if (OLD_SHOPS) await meetShopWithoutCorrections(`${OLD_SHOPS}/0.3.0/examples/shop`);
 
   t.diagnostic(await booksAgree());
   for (const [fault, times] of Object.entries(counts).sort()) t.diagnostic(`${fault}: ${times}`);

@@ -1,4 +1,4 @@
-// A shop's tests with msw and nock, as they were written for the client of 0.4.0. They need KASSA_TRUST_ANSWERS=1.
+// A shop's tests with msw and nock, whose answers have other ids and keys. They need KASSA_TRUST_ANSWERS=1.
 
 const assert = require("node:assert/strict");
 const { after, before, describe, test } = require("node:test");

@@ -15,6 +15,10 @@ PURCHASE = {"lines": [{"sku": "mug", "quantity": 1}], "payment": "wallet"}
 visitor = ContextVar("visitor")
 
 
+def merging_with(http_client, url, **options):
+    return AsyncKassa(url, merge=True, merge_by=lambda: None, http_client=http_client, **options)
+
+
 def start_purchases(kassa, ids):
     return [asyncio.create_task(kassa.place_order("c", id, **PURCHASE)) for id in ids]
 
@@ -40,7 +44,7 @@ def test_a_cancelled_caller_does_not_cancel_the_others(stub):
 def test_a_purchase_that_is_cancelled_before_its_request_leaves_is_not_sent(stub):
     async def main():
         http = httpx.AsyncClient(limits=httpx.Limits(max_connections=1))
-        kassa = AsyncKassa(stub.url, merge=True, retry_seconds=0, timeout=60, http_client=http)
+        kassa = merging_with(http, stub.url, retry_seconds=0, timeout=60)
         stub.answering.clear()
         calls = start_purchases(kassa, "123")
         await asyncio.sleep(0)
@@ -68,9 +72,7 @@ def test_an_exception_in_the_request_reaches_every_caller():
         raise error
 
     async def main():
-        kassa = AsyncKassa(
-            "http://kassa.test", merge=True, http_client=httpx.AsyncClient(transport=httpx.MockTransport(fail))
-        )
+        kassa = merging_with(httpx.AsyncClient(transport=httpx.MockTransport(fail)), "http://kassa.test")
         calls = asyncio.gather(*start_purchases(kassa, "12"), return_exceptions=True)
         assert await asyncio.wait_for(calls, 60) == [error, error]
 
@@ -81,7 +83,7 @@ def test_callers_of_one_item_share_no_object(kassa, kassa_cluster):
     kassa.put_item("mug", prices={"EUR": "1"})
 
     async def main():
-        async with AsyncKassa(kassa_cluster.urls, merge=True, http_client=httpx.AsyncClient(trust_env=False)) as client:
+        async with merging_with(httpx.AsyncClient(trust_env=False), kassa_cluster.urls) as client:
             return await asyncio.gather(client.get_item("mug"), client.get_item("mug"))
 
     first, second = asyncio.run(main())
@@ -92,7 +94,7 @@ def test_callers_of_one_item_share_no_object(kassa, kassa_cluster):
 @pytest.mark.parametrize("segment", ["50%", "%FF"])
 def test_a_path_that_cannot_be_decoded_goes_singly(kassa_cluster, segment):
     async def main():
-        async with AsyncKassa(kassa_cluster.urls, merge=True, http_client=httpx.AsyncClient(trust_env=False)) as client:
+        async with merging_with(httpx.AsyncClient(trust_env=False), kassa_cluster.urls) as client:
             calls = [client.request("GET", f"/v1/items/{it}") for it in (segment, "mug")]
             return await asyncio.gather(*calls, return_exceptions=True)
 
@@ -130,12 +132,16 @@ def test_only_calls_with_equal_results_of_merge_by_share_a_request(stub, caplog)
 
 
 @pytest.mark.filterwarnings("error")
-def test_without_merge_by_an_http_client_is_warned_of_and_has_the_context_of_the_first_caller(stub, caplog):
-    assert buy_as_visitors(stub, ["a1", "b1"]) == ["a: a1,b1"]
+def test_with_an_http_client_and_without_merge_by_each_call_goes_in_its_own_context(stub, caplog):
+    assert buy_as_visitors(stub, ["a1", "b1", "a2"]) == ["a: a1", "a: a2", "b: b1"]
     AsyncKassa(stub.url, merge=True)
     AsyncKassa(stub.url, http_client=httpx.AsyncClient())
     [line] = caplog.messages
-    assert "context of the first. Set merge_by" in line
+    assert "calls are not merged" in line and "Set merge_by" in line
+
+
+def test_an_http_client_that_treats_all_callers_alike_merges(stub, caplog):
+    assert (buy_as_visitors(stub, ["a1", "b1"], merge_by=lambda: None), caplog.messages) == (["a: a1,b1"], [])
 
 
 def test_a_result_of_merge_by_that_cannot_be_hashed_is_named(stub):

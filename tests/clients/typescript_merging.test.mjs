@@ -124,14 +124,32 @@ test("only calls with equal results of mergeBy share a request, in the context o
   assert.deepEqual([sent(), warn.mock.callCount()], [["a: a1,a2", "b: b1,b2", "c: c1"], 0]);
 });
 
-test("without mergeBy, a wrapper is warned of, and only a merged request has the first caller's context", async (t) => {
+test("with a fetch and without mergeBy, each call goes by itself in its own context, which is logged once", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
-  const { buy, sent } = await withVisitors(t, [problem(503, "unavailable")], () => ({}));
+  const { buy, sent } = await withVisitors(t, [], () => ({}));
   await buy("d1", "e1");
-  assert.deepEqual(sent(), ["d: d1", "d: d1,e1", "e: e1"]);
-  for (const options of [{ merge: true }, { merge: true, fetch }, { fetch() {} }]) new Kassa({ url: urls, ...options });
+  await buy("d2", "e2");
+  assert.deepEqual(sent(), ["d: d1", "d: d2", "e: e1", "e: e2"]);
+  for (const options of [{ merge: true }, { fetch() {} }]) new Kassa({ url: urls, ...options });
   assert.equal(warn.mock.callCount(), 1);
-  assert.match(warn.mock.calls[0].arguments[0], /context of the first.*mergeBy/);
+  assert.match(warn.mock.calls[0].arguments[0], /calls are not merged.*mergeBy/);
+});
+
+test("the global fetch as an option, and a fetch that a getter gives later, stop the merging too", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const { url, requests } = await startProxy(t, urls[0]);
+  const later = {};
+  const withGetter = Object.defineProperty({ url, merge: true }, "fetch", { get: () => later.fetch });
+  const clients = [new Kassa({ url, merge: true, fetch }), new Kassa(withGetter)];
+  later.fetch = (...args) => fetch(...args);
+  for (const kassa of clients) await Promise.all([kassa.getItem("mug"), kassa.getItem("tea")]);
+  assert.deepEqual([requests.length, warn.mock.callCount()], [4, 2]);
+});
+
+test("a fetch that treats all callers alike merges, and repeats each call in its own context", async (t) => {
+  const { buy, sent } = await withVisitors(t, [problem(503, "unavailable")], () => ({ mergeBy: () => null }));
+  await buy("f1", "g1");
+  assert.deepEqual(sent(), ["f: f1", "f: f1,g1", "g: g1"]);
 });
 
 test("an error of mergeBy fails only its own call", async (t) => {

@@ -49,19 +49,30 @@ interface Group {
 export class Merger {
   /** By the result of `mergeBy`. */
   readonly #groups = new Map<unknown, Group>();
-  readonly #mergeBy: () => unknown;
+  readonly #mergeBy: (() => unknown) | undefined;
+  #hasWarned = false;
 
-  constructor({ fetch, mergeBy }: ClientOptions) {
+  constructor(options: ClientOptions) {
+    const { mergeBy } = options;
     if (mergeBy && typeof mergeBy !== "function") throw new TypeError("mergeBy must be a function");
-    this.#mergeBy = mergeBy || (() => null);
-    if (fetch && fetch !== globalThis.fetch && !mergeBy) {
-      const risk = "with merge, your fetch sends the calls of several callers in the context of the first";
-      warn(`${risk}. Set mergeBy to a function that returns what fetch takes from there, such as a token, or null.`);
+    this.#mergeBy = mergeBy || undefined;
+    this.#mayMerge(options);
+  }
+
+  /** A `fetch` may add its caller's token, and only `mergeBy` can tell which callers may share one. Logs the first no. */
+  #mayMerge({ fetch }: Pick<ClientOptions, "fetch">): boolean {
+    if (!fetch || this.#mergeBy) return true;
+    if (!this.#hasWarned) {
+      const cause = "calls are not merged, because your fetch may add a token for each caller";
+      warn(`${cause}. Set mergeBy to a function that returns what fetch takes from the caller's context, or null.`);
     }
+    this.#hasWarned = true;
+    return false;
   }
 
   /** Returns the call's result, or nothing if the call must go by itself. */
   add(call: Call): Promise<object> | undefined {
+    if (!this.#mayMerge(call.options)) return undefined;
     const [sku] = call.method === "GET" ? idsIn(call.target, LOOKUP) : [];
     if (sku) return this.#wait(call, ({ lookups }, waiter) => lookups.push({ ...waiter, sku }));
 
@@ -76,7 +87,7 @@ export class Merger {
   }
 
   async #wait(call: Call, enqueue: (group: Group, waiter: Waiter) => void): Promise<object> {
-    const key = this.#mergeBy();
+    const key = this.#mergeBy?.();
     const group = this.#groups.get(key) ?? { first: call, purchases: [], lookups: [] };
     if (GETTABLE_OPTIONS.some((name) => call.options[name] !== group.first.options[name])) return call.send();
     this.#groups.set(key, group);

@@ -24,7 +24,7 @@ export interface ClientOptions extends SharedOptions {
   fetch?: typeof fetch;
   /**
    * Sends the `placeOrder` calls of one turn of the event loop as bulk requests, and the `getItem` calls as lists. Each
-   * call still gets its own answer. A call with options of its own is not merged.
+   * call still gets its own answer. A call with options of its own is not merged. With `fetch`, it needs `mergeBy`.
    */
   merge?: boolean;
   /**

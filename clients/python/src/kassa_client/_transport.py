@@ -100,6 +100,7 @@ class AsyncTransport:
         Args:
             merge: Sends the `place_order` calls of one turn of asyncio's event loop as bulk requests, and the
                 `get_item` calls as lists. Each call still gets its own answer, but a slow one delays the others.
+                With `http_client`, it needs `merge_by`.
             merge_by: Runs in the context of each call that `merge` could merge. Only calls with equal results share a
                 request, which is sent in the context of the first of them. Return whatever your `http_client` takes
                 from there, such as a token.
@@ -112,13 +113,13 @@ class AsyncTransport:
             raise TypeError("merge_by must be a function")
         self._settings = Settings(url, token, retry_seconds, choose_timeout(timeout, http_client), trust_answers)
         self._connections = CallersAsyncClient(http_client) if http_client else AsyncPool(self._settings.urls)
-        self._merger = Merger(self._connections, merge_by) if merge else None
         if merge and http_client and not merge_by:
-            risk = "with merge, your http_client sends the calls of several callers in the context of the first"
-            advice = (
-                "Set merge_by to a function that returns what http_client takes from there, such as a token, or None."
+            merge = False
+            warn(
+                "calls are not merged, because your http_client may add a token for each caller. "
+                "Set merge_by to a function that returns what http_client takes from the caller's context, or None."
             )
-            warn(f"{risk}. {advice}")
+        self._merger = Merger(self._connections, merge_by) if merge else None
 
     async def request(
         self, method: str, path: str, *, query: Fields = None, body: Fields = None, idempotency_key: str | None = None

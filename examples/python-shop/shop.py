@@ -14,7 +14,7 @@ stripe.api_key, stripe.api_base = env["STRIPE_SECRET_KEY"], env.get("STRIPE_URL"
 stripe.enable_telemetry = False
 secret = {"Authorization": f"Bearer {env['KASSA_STRIPE_SECRET']}"}
 worker = httpx.Client(base_url=env.get("WORKER_URL", "http://127.0.0.1:4242"), headers=secret, timeout=30)
-cluster = {"kassa_cluster": env["KASSA_STRIPE_CLUSTER"]} if env.get("KASSA_STRIPE_CLUSTER") else {}
+cluster = env["KASSA_STRIPE_CLUSTER"]
 app = Flask(__name__)
 
 kassa.put_item("MUG-1", prices={"EUR": "7.25"})
@@ -42,7 +42,7 @@ def buy(order_id: UUID) -> tuple[dict[str, str], int]:
             payment_method=card,
             confirm=True,
             capture_method="manual",
-            metadata={"kassa_order": order.ref, **cluster},
+            metadata={"kassa_order": order.ref, "kassa_cluster": cluster},
             idempotency_key=f"{order.ref}-{card}",
         )
     except Refused as refusal:

@@ -3,6 +3,8 @@
 import { quote } from "./text.js";
 
 const LIVE_CONFIRMATION = "never-tested-against-stripe";
+/** Stands for the cluster's name if no other cluster uses the Stripe account. */
+export const UNSHARED_ACCOUNT = "unshared-account";
 /** A day. Far longer waits overflow a timer, which then fires at once. */
 const SECONDS_MAX = 86_400;
 
@@ -18,8 +20,11 @@ export interface Settings {
   kassaToken?: string;
   /** `KASSA_STRIPE_ORDERS`: the `metadata` that marks the orders to settle. `{}` means all orders. */
   orders: Record<string, string>;
-  /** `KASSA_STRIPE_CLUSTER`: this cluster's name. A payment with another name as `metadata.kassa_cluster` is left alone. */
-  cluster?: string;
+  /**
+   * `KASSA_STRIPE_CLUSTER`: this cluster's name, which each of its payments must have as `metadata.kassa_cluster`.
+   * With `unshared-account` instead, every payment of the Stripe account counts as this cluster's.
+   */
+  cluster: string;
   /** `STRIPE_SECRET_KEY` */
   stripeKey: string;
   /** `STRIPE_WEBHOOK_SECRET` */
@@ -46,7 +51,7 @@ export function settingsFromEnv(env: Variables = process.env): Settings {
     kassaUrl: (env.KASSA_URL || "http://127.0.0.1:7900").split(",").map((url) => url.trim()),
     kassaToken: env.KASSA_TOKEN || undefined,
     orders: parseOrders(env.KASSA_STRIPE_ORDERS ?? ""),
-    cluster: env.KASSA_STRIPE_CLUSTER || undefined,
+    cluster: env.KASSA_STRIPE_CLUSTER ?? "",
     stripeKey: env.STRIPE_SECRET_KEY ?? "",
     webhookSecret: env.STRIPE_WEBHOOK_SECRET ?? "",
     stripeUrl: env.STRIPE_URL || undefined,
@@ -86,17 +91,28 @@ export function checkSettings(settings: Settings): void {
   if (typeof settings.orders !== "object" || settings.orders === null) {
     throw new SetupError('`orders` must be the metadata of the orders to settle, such as { channel: "web" }.');
   }
-  // A stray space would make the worker ignore all its own payments. Stripe allows 500 characters in a value of metadata.
-  if (settings.cluster && !/^\S(.{0,498}\S)?$/u.test(settings.cluster)) {
-    throw new SetupError(
-      "KASSA_STRIPE_CLUSTER must be one line of at most 500 characters, without a space at either end.",
-    );
-  }
+  checkCluster(settings.cluster);
   checkStripeUrl(stripeUrl);
   const waits = { RECONCILE_SECONDS: reconcileSeconds, STRIPE_POLL_SECONDS: stripePollSeconds };
   for (const [name, seconds] of Object.entries(waits)) {
     if (seconds === undefined || (seconds > 0 && seconds <= SECONDS_MAX)) continue;
     throw new SetupError(`${name} must be a number above 0, and at most ${SECONDS_MAX}.`);
+  }
+}
+
+function checkCluster(cluster: string): void {
+  if (!cluster) {
+    throw new SetupError(
+      "KASSA_STRIPE_CLUSTER is not set, so another cluster's payment could pay an order of this one. " +
+        `If no other cluster uses this Stripe account, not even for staging, set it to ${UNSHARED_ACCOUNT}. ` +
+        "Otherwise set it to a name that no other cluster has, and give each payment that name as metadata.kassa_cluster.",
+    );
+  }
+  // A stray space would make the worker ignore all its own payments. Stripe allows 500 characters in a value of metadata.
+  if (!/^\S(.{0,498}\S)?$/u.test(cluster)) {
+    throw new SetupError(
+      "KASSA_STRIPE_CLUSTER must be one line of at most 500 characters, without a space at either end.",
+    );
   }
 }
 

@@ -123,6 +123,7 @@ describe("the worker", () => {
         /Stripe refuses STRIPE_SECRET_KEY/,
       ],
       [{ KASSA_STRIPE_ORDERS: "" }, /KASSA_STRIPE_ORDERS is ""/],
+      [{ KASSA_STRIPE_CLUSTER: "" }, /KASSA_STRIPE_CLUSTER is not set/],
       [{ KASSA_STRIPE_SECRET: "short" }, /KASSA_STRIPE_SECRET must have/],
       [{ KASSA_URL: locked.url }, /KASSA_TOKEN must be/],
       [{ KASSA_URL: locked.url, KASSA_TOKEN: stdout.trim() }, /KASSA_TOKEN must be/],
@@ -169,7 +170,7 @@ describe("the worker", () => {
   });
 
   test("takes the Python shop's payment, and pays a refund from the office", async () => {
-    const worker = await startWorker({ KASSA_STRIPE_ORDERS: "channel=web" });
+    const worker = await startWorker({ KASSA_STRIPE_ORDERS: "channel=web", KASSA_STRIPE_CLUSTER: "shop" });
     const serve = [
       "import shop, werkzeug.serving as serving",
       "server = serving.make_server('127.0.0.1', 0, shop.app, threaded=True)",

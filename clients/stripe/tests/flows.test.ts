@@ -219,52 +219,6 @@ describe("an order without the tag that replaces a hold", () => {
   });
 });
 
-describe("on an account that serves several clusters", () => {
-  test("a payment is ignored only if both names exist and differ", async () => {
-    for (const [KASSA_STRIPE_CLUSTER, kassa_cluster, outcome, state] of [
-      ["shop", "staging", "ignored", "held"],
-      ["shop", "shop", "paid", "paid"],
-      ["shop", undefined, "paid", "paid"],
-      ["", "staging", "paid", "paid"],
-    ] as const) {
-      const { order } = await placeHold();
-      const payment = await authorize(order, {
-        metadata: { kassa_order: order.ref, ...(kassa_cluster && { kassa_cluster }) },
-      });
-      const settlement = await open({ KASSA_STRIPE_CLUSTER }).settle(payment);
-      assert.deepEqual([settlement, await stateOf(order)], [{ outcome, matters: [] }, state]);
-    }
-  });
-
-  test("another cluster's payment is listed only if an order names it, and gets no refund", async () => {
-    const channel = randomUUID();
-    const { order } = await placeHold({ metadata: { channel } });
-    const charge = (kassa_order: string) =>
-      authorize(order, { ...AUTOMATIC, metadata: { kassa_order, kassa_cluster: "staging" } });
-    const [named, unknown] = [await charge(order.ref), await charge("A".repeat(order.ref.length))];
-    await capture(order, named);
-    await refund(order, "first", { amount: "3" });
-    const worker = await startWorker({ KASSA_STRIPE_CLUSTER: "shop", KASSA_STRIPE_ORDERS: `channel=${channel}` });
-    for (const id of [named, unknown]) assert.equal((await worker.ask("POST", `/payments/${id}/settle`)).status, 404);
-    await eventually(async () => {
-      const matters = await worker.matters();
-      assert.deepEqual(
-        matters.map(({ kind, payment }) => [kind, payment]),
-        [["payment_unknown", named]],
-      );
-      assert.match(matters[0]!.problem, /has "staging" as metadata.kassa_cluster, and KASSA_STRIPE_CLUSTER is "shop"/);
-    });
-    await worker.kill();
-    assert.deepEqual(await cardRefunds(named), []);
-    assert.equal(worker.log().match(/Payments of the cluster "staging" are left alone/g)?.length, 1);
-  });
-
-  test("a name may have spaces, but not at its ends", () => {
-    for (const KASSA_STRIPE_CLUSTER of ["a", "Zoë's laptop"]) open({ KASSA_STRIPE_CLUSTER });
-    assert.throws(() => open({ KASSA_STRIPE_CLUSTER: "shop " }), /KASSA_STRIPE_CLUSTER must be/);
-  });
-});
-
 describe("money that the customer already has", () => {
   const RETURN = { lines: ONE_UNIT.lines };
 

@@ -24,7 +24,7 @@ const MINUTE_MS = 60_000;
 /** Earlier tests have left orders and payments, which each job must leave alone. */
 function startJob(t: TestContext, metadata = { channel: randomUUID() }, variables = variablesWith()) {
   const settings = { ...settingsFromEnv(variables), stripePollSeconds: undefined };
-  const job = new Reconciler({ kassa, stripe, orders: metadata, log() {} }, settings);
+  const job = new Reconciler({ kassa, stripe, orders: metadata, cluster: settings.cluster, log() {} }, settings);
   /** Lets time pass, reads all pages, and gives the kind and amount of each matter. */
   async function catchUp(minutes = 0) {
     const now = Date.now() + minutes * MINUTE_MS;

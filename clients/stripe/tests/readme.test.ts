@@ -30,13 +30,13 @@ before(() => {
   symlinkSync(resolve("node_modules/@types"), `${SHOP}/node_modules/@types`);
 });
 
-describe("today's README", () => testSamples(readFileSync("README.md", "utf8")));
+describe("today's README", () => testSamples(readFileSync("README.md", "utf8"), "shop"));
 
 describe("the last release's README", () =>
-  testSamples(execFileSync("git", ["show", `${LAST_RELEASE}:./README.md`], { encoding: "utf8" })));
+  testSamples(execFileSync("git", ["show", `${LAST_RELEASE}:./README.md`], { encoding: "utf8" }), "unshared-account"));
 
-function testSamples(readme: string): void {
-  const settings = { KASSA_STRIPE_ORDERS: readme.match(/KASSA_STRIPE_ORDERS=(\S+)/)![1]! };
+function testSamples(readme: string, KASSA_STRIPE_CLUSTER: string): void {
+  const settings = { KASSA_STRIPE_ORDERS: readme.match(/KASSA_STRIPE_ORDERS=(\S+)/)![1]!, KASSA_STRIPE_CLUSTER };
   const blocks = [...readme.matchAll(/```js\n(.*?)```/gs)].map((it) => it[1]);
   const [library, hold, checkout, checkoutReturn, element, elementReturn, extend] = blocks;
 
@@ -59,7 +59,9 @@ function testSamples(readme: string): void {
 
   test("the library's sample settles a payment, and refuses a webhook without a signature", async () => {
     const { order } = await placeHold({ metadata: { channel: "web" } });
-    const payment = await authorize(order);
+    const payment = await authorize(order, {
+      metadata: { kassa_order: order.ref, kassa_cluster: KASSA_STRIPE_CLUSTER },
+    });
     const given = `const paymentId = "${payment}", request = new Request("http://127.0.0.1/webhook", { method: "POST", body: "{}" });`;
     const parts = [given, library, "console.log(outcome, response.status);", "process.exit();"];
     await run(parts, "mts", TSC, ...STRICT);

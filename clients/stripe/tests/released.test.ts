@@ -20,7 +20,7 @@ function assertOpensWhole(commit: string): void {
   const open = all.filter(({ dismissed }) => !dismissed);
   assert.ok(open.length > 0 && open.length < all.length);
   assert.deepEqual(new Set(new KassaStripe(settings).matters()), new Set(open));
-  new Reconciler({ kassa, stripe, orders: settings.orders, log() {} }, settings).save();
+  new Reconciler({ kassa, stripe, orders: settings.orders, cluster: settings.cluster, log() {} }, settings).save();
   assert.deepEqual(stateIn(variables.STATE_DIR), { lanes: {}, ...stateIn(recorded) });
 }
 

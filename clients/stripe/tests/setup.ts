@@ -35,6 +35,7 @@ export const variablesWith = (changes: Record<string, string> = {}) => ({
   ...standIn.env,
   KASSA_URL,
   KASSA_STRIPE_ORDERS: "channel=example-shop",
+  KASSA_STRIPE_CLUSTER: "unshared-account",
   KASSA_STRIPE_SECRET: "the-secret-of-the-tests",
   PORT: "0",
   RECONCILE_SECONDS: "0.2",

@@ -6,9 +6,9 @@ import { CHANNEL } from "./shop.js";
 
 if (/^[sr]k_live_/.test(process.env.STRIPE_SECRET_KEY ?? "")) throw new Error("STRIPE_SECRET_KEY must be a test key (sk_test_…): this example must not move real money.");
 
-const cluster = process.env.KASSA_STRIPE_CLUSTER;
+const settings = settingsFromEnv({ ...process.env, KASSA_STRIPE_ORDERS: `channel=${CHANNEL}` });
 
-export const cards = new KassaStripe(settingsFromEnv({ ...process.env, KASSA_STRIPE_ORDERS: `channel=${CHANNEL}` }));
+export const cards = new KassaStripe(settings);
 
 /** Reserves the money on the card. Returns the id of the payment, or null if the card is declined. */
 export async function authorize(order: Order, attempt: string, paymentMethod: string): Promise<string | null> {
@@ -20,7 +20,7 @@ export async function authorize(order: Order, attempt: string, paymentMethod: st
       payment_method: paymentMethod,
       capture_method: "manual",
       confirm: true,
-      metadata: { kassa_order: order.ref, ...(cluster && { kassa_cluster: cluster }) },
+      metadata: { kassa_order: order.ref, kassa_cluster: settings.cluster },
     }, { idempotencyKey: `${order.ref}-${attempt}-${paymentMethod}` });
     return id;
   } catch (error) {

@@ -5,6 +5,8 @@ import { launchStandIn } from "kassa-stripe/testing";
 const standIn = process.env.STRIPE_SECRET_KEY ? null : await launchStandIn(process.env.STATE_DIR ?? "state");
 // The shop reads these variables when it is imported.
 Object.assign(process.env, standIn?.env);
+// No other cluster uses this stand-in, so any name will do.
+if (standIn) process.env.KASSA_STRIPE_CLUSTER ||= "example-shop";
 const { url } = await import("./main.js");
 if (standIn) {
   await standIn.sendWebhooksTo(url);

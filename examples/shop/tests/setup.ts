@@ -20,7 +20,7 @@ const FORWARDED_HEADERS = ["authorization", "content-type", "idempotency-key"];
 
 export const scratch = mkdtempSync(`${tmpdir()}/shop-`);
 export const standIn = await launchStandIn(scratch);
-Object.assign(process.env, standIn.env, { HOLD_SECONDS: "3600", STATE_DIR: scratch });
+Object.assign(process.env, standIn.env, { KASSA_STRIPE_CLUSTER: "tests", HOLD_SECONDS: "3600", STATE_DIR: scratch });
 export const { stripe } = (await import("../src/payments.js")).cards;
 
 const cleanups: (() => unknown)[] = [() => rmSync(scratch, { recursive: true }), standIn.stop];

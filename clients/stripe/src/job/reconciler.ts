@@ -6,7 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Settings } from "../settings.js";
+import { type Settings, UNSHARED_ACCOUNT } from "../settings.js";
 import type { Systems } from "../settle/books.js";
 import { messageOf } from "../text.js";
 import { Agenda } from "./agenda.js";
@@ -42,7 +42,9 @@ export class Reconciler {
     this.#systems = systems;
     this.#feedWaitMs = reconcileSeconds * 1000;
     this.#stripeWaitMs = stripePollSeconds * 1000;
-    const scope = JSON.stringify([systems.orders, stripeKey, stripeUrl, ...(systems.cluster ? [systems.cluster] : [])]);
+    // The stored scope of a cluster without a name has no fourth element.
+    const name = systems.cluster === UNSHARED_ACCOUNT ? [] : [systems.cluster];
+    const scope = JSON.stringify([systems.orders, stripeKey, stripeUrl, ...name]);
     this.#folder = new StateFolder(stateDir);
     this.#state = this.#folder.load(createHash("sha256").update(scope).digest("hex"));
     this.agenda = new Agenda(systems, this.#state);

@@ -14,17 +14,13 @@ export interface Systems {
   stripe: Stripe;
   /** The metadata of the orders to settle. */
   orders: Record<string, string>;
-  /** The name that this cluster's payments have as `metadata.kassa_cluster`. */
-  cluster?: string;
+  /** The name that this cluster's payments have as `metadata.kassa_cluster`, or `UNSHARED_ACCOUNT`. */
+  cluster: string;
   log(line: string): void;
 }
 
 export const isOurs = ({ orders }: Systems, { metadata }: Order): boolean =>
   Object.entries(orders).every(([key, value]) => metadata[key] === value);
-
-/** A `ref` depends only on the ids of customer and order, so it cannot tell two clusters apart. */
-export const isForeign = ({ cluster }: Systems, metadata: Stripe.Metadata | null): boolean =>
-  Boolean(cluster && metadata?.kassa_cluster && metadata.kassa_cluster !== cluster);
 
 /** Whether `correctOrder` made this record, and so left its tax to kassa's default. */
 export const isAutomatic = ({ id, reference }: Refund): boolean =>

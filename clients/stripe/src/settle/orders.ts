@@ -4,7 +4,8 @@ import { isRefused, type Kassa, type Order } from "kassa-client/exact";
 import type Stripe from "stripe";
 import { findPayment } from "../stripe.js";
 import { quote } from "../text.js";
-import { isForeign, isOurs, type Systems } from "./books.js";
+import { isOurs, type Systems } from "./books.js";
+import { ownerOf } from "./clusters.js";
 import { readFigures } from "./figures.js";
 import { AS_SETTLED } from "./goods.js";
 import { type Finding, type Matter, matterOfOrder } from "./matters.js";
@@ -27,7 +28,7 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
   }
   const { reference, external_amount, refunded } = order;
   const payment = reference ? await findPayment(systems.stripe, reference) : undefined;
-  if (payment?.metadata.kassa_order === ref && !isForeign(systems, payment.metadata))
+  if (payment?.metadata.kassa_order === ref && ownerOf(systems, payment.metadata) !== "other")
     return { payment: payment.id, matters: [] };
   const finding: Finding = {
     kind: "payment_unknown",
@@ -48,7 +49,7 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
 function whyUnknown(systems: Systems, { reference }: Order, payment: Stripe.PaymentIntent | undefined): string {
   if (!payment)
     return `Stripe has no payment with the order's reference, ${reference === null ? "null" : quote(reference)}.`;
-  if (!isForeign(systems, payment.metadata))
+  if (ownerOf(systems, payment.metadata) !== "other")
     return `Payment ${payment.id} does not have this order's ref as metadata.kassa_order.`;
-  return `Payment ${payment.id} has ${quote(payment.metadata.kassa_cluster!)} as metadata.kassa_cluster, and KASSA_STRIPE_CLUSTER is ${quote(systems.cluster!)}.`;
+  return `Payment ${payment.id} has ${quote(payment.metadata.kassa_cluster!)} as metadata.kassa_cluster, and KASSA_STRIPE_CLUSTER is ${quote(systems.cluster)}.`;
 }

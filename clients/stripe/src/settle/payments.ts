@@ -7,7 +7,8 @@ import Stripe from "stripe";
 import { isSupported, toStripeAmount } from "../currencies.js";
 import { findPayment, isRefusedByStripe } from "../stripe.js";
 import { messageOf, quote } from "../text.js";
-import { Books, isForeign, isOurs, listDisputes, listRefunds, type Systems } from "./books.js";
+import { Books, isOurs, listDisputes, listRefunds, type Systems } from "./books.js";
+import { ownerOf } from "./clusters.js";
 import { correctOrder } from "./corrections.js";
 import { debtMatters } from "./debts.js";
 import { goodsMatters } from "./goods.js";
@@ -20,7 +21,7 @@ import { payRefunds } from "./refunds.js";
 import { shortfallMatters } from "./shortfall.js";
 import { strayPayment } from "./strays.js";
 import { awaitedCharge, undoSale } from "./uncharged.js";
-import { paymentWithoutRef, paymentWithoutTag } from "./unlinked.js";
+import { paymentWithoutName, paymentWithoutRef, paymentWithoutTag } from "./unlinked.js";
 
 /** Each round changes something. An order has at most 64 refunds, and each is recorded, voided or blocked once. */
 const ROUNDS_MAX = 200;
@@ -48,9 +49,10 @@ async function settleOnce(systems: Systems, id: string, warn: Warn): Promise<Set
   const found = await findPayment(stripe, id);
   if (!found) return ignored();
   // The Stripe account and the cluster may serve other programs too.
-  if (isForeign(systems, found.metadata)) {
+  const owner = ownerOf(systems, found.metadata);
+  if (owner === "other") {
     // A mistyped name would otherwise hide all the shop's payments without a trace.
-    const line = `Payments of the cluster ${quote(found.metadata.kassa_cluster!)} are left alone, because KASSA_STRIPE_CLUSTER is ${quote(systems.cluster!)}`;
+    const line = `Payments of the cluster ${quote(found.metadata.kassa_cluster!)} are left alone, because KASSA_STRIPE_CLUSTER is ${quote(systems.cluster)}`;
     logOnce(systems, line, line);
     return ignored();
   }
@@ -59,6 +61,8 @@ async function settleOnce(systems: Systems, id: string, warn: Warn): Promise<Set
   const named = await findOrder(kassa, ref);
   if (!named) return strayPayment(stripe, found, undefined);
   if (!isOurs(systems, named)) return paymentWithoutTag(systems, found, named);
+  // An order that names the payment proves whose it is, as for the sales from before the cluster had a name.
+  if (owner === "unknown" && named.reference !== id) return paymentWithoutName(systems, found, named);
 
   if (await paysHold(stripe, found, named)) {
     await captureOrder(kassa, ref, id);

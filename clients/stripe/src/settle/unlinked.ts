@@ -1,10 +1,11 @@
-// Payments that lead to one of the package's orders only indirectly, after a slip in the shop's code: the ref is only on the
-// Checkout Session, or a new basket's order lacks the tag of the hold that it replaces. They are listed, and never settled.
+// Payments that may be for one of the package's orders, after a slip in the shop's code: the ref is only on the Checkout Session,
+// the payment lacks the cluster's name, or the order lacks the tag. They are listed, and never settled.
 
 import type { Order } from "kassa-client/exact";
 import Stripe from "stripe";
 import { isRefusedByStripe } from "../stripe.js";
-import { isForeign, isOurs, type Systems } from "./books.js";
+import { isOurs, type Systems } from "./books.js";
+import { ownerOf } from "./clusters.js";
 import { logOnce } from "./notices.js";
 import { findOrder } from "./orders.js";
 import { ignored, type Settlement } from "./outcomes.js";
@@ -19,15 +20,27 @@ const LISTED_STATUSES = ["succeeded", "requires_capture", "canceled"];
 export async function paymentWithoutRef(systems: Systems, payment: Stripe.PaymentIntent): Promise<Settlement> {
   const session = LISTED_STATUSES.includes(payment.status) ? await findSession(systems, payment.id) : undefined;
   const ref = session?.metadata?.kassa_order || session?.client_reference_id;
-  const order = ref && !isForeign(systems, session.metadata) ? await findOrder(systems.kassa, ref) : undefined;
+  const order = ref && ownerOf(systems, session.metadata) !== "other" ? await findOrder(systems.kassa, ref) : undefined;
   if (!order) return ignored();
   if (!isOurs(systems, order)) return paymentWithoutTag(systems, payment, order);
-  const link = `In Stripe's dashboard, add kassa_order with the value ${order.ref} to the metadata of ${payment.id}. Then ask whoever runs the worker to restart it.`;
+  const link = stepToAdd("kassa_order", order.ref, payment);
   return listUnlinked(systems, payment, order, {
     why: "only its Checkout Session has the order's ref: the shop must set payment_intent_data.metadata.kassa_order",
     step: order.reference === payment.id || couldPay(payment, order) ? link : stepForStray(payment, order),
   });
 }
+
+/** The payment has no `metadata.kassa_cluster`, so it may pay another cluster's order. It must be neither captured nor cancelled. */
+export function paymentWithoutName(systems: Systems, payment: Stripe.PaymentIntent, order: Order): Promise<Settlement> {
+  const link = stepToAdd("kassa_cluster", systems.cluster, payment);
+  return listUnlinked(systems, payment, order, {
+    why: "the payment has no metadata.kassa_cluster with a cluster's name, so it may be for another cluster's order: the shop must set it to the name in KASSA_STRIPE_CLUSTER",
+    step: `If the payment is another cluster's, dismiss this matter and do no more. Go on only if this shop has made the payment. ${link}`,
+  });
+}
+
+const stepToAdd = (key: string, value: string, { id }: Stripe.PaymentIntent) =>
+  `In Stripe's dashboard, add ${key} with the value ${value} to the metadata of ${id}. Then ask whoever runs the worker to restart it.`;
 
 /** The payment's order does not match the setting `orders`. */
 export async function paymentWithoutTag(
@@ -35,15 +48,19 @@ export async function paymentWithoutTag(
   payment: Stripe.PaymentIntent,
   order: Order,
 ): Promise<Settlement> {
-  if (!LISTED_STATUSES.includes(payment.status) || !(await replacesOurs(systems, order))) return ignored();
+  if (!LISTED_STATUSES.includes(payment.status)) return ignored();
+  // Another value under the tag's key marks another worker's order. The cluster's name marks a payment that some worker should settle.
+  const hasNoTag = Object.keys(systems.orders).every((key) => !Object.hasOwn(order.metadata, key));
+  const isForgotten = hasNoTag && payment.metadata.kassa_cluster === systems.cluster;
+  if (!isForgotten && !(await replacesOurs(systems, order))) return ignored();
   const capture = payment.status === "succeeded" ? "" : ` Then capture ${payment.id} in Stripe's dashboard.`;
   const byHand =
     `If Stripe shows a refund of ${payment.id}, ship nothing, and refund the rest there. ` +
     `Otherwise, before the hold ends, ask the shop's developers to capture the order with the reference ${payment.id}, which the office cannot do.${capture} ` +
     "If the order is refunded later, pay its refunds at Stripe by hand: none will reach this card by itself.";
   return listUnlinked(systems, payment, order, {
-    why: "its order lacks the metadata of KASSA_STRIPE_ORDERS, which the hold that it replaces had, so the worker leaves the order alone",
-    step: couldPay(payment, order) ? byHand : stepForStray(payment, order),
+    why: "its order lacks the metadata of KASSA_STRIPE_ORDERS, so the worker leaves the order alone",
+    step: `If another program settles this order, dismiss this matter and do no more. ${couldPay(payment, order) ? byHand : stepForStray(payment, order)}`,
   });
 }
 

@@ -46,6 +46,7 @@ async function startWorker() {
   const env = {
     KASSA_URL: cluster.urls[0],
     KASSA_STRIPE_ORDERS: "channel=web",
+    KASSA_STRIPE_CLUSTER: "unshared-account",
     KASSA_STRIPE_SECRET: "the-secret-of-the-benchmark",
     STRIPE_URL,
     STRIPE_SECRET_KEY: "sk_test_mock",

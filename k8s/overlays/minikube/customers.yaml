@@ -8,7 +8,7 @@ spec:
   securityContext: {runAsNonRoot: true, runAsUser: 10001, seccompProfile: {type: RuntimeDefault}}
   containers:
     - name: customers
-      image: kassa:0.6.3
+      image: kassa:0.7.0
       imagePullPolicy: IfNotPresent
       args: [bench, --url, "http://nginx", --orders, purchases, --rate, "200", --seconds, "1800"]
       # Or it starves while a pod starts, and takes its own wait for that of a request.

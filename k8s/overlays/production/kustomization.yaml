@@ -21,6 +21,6 @@ images:
   # Where your registry has the image.
   - name: kassa
     newName: registry.example.com/kassa
-    newTag: 0.6.3
+    newTag: 0.7.0
 patches:
   - path: kassa.yaml

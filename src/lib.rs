@@ -4,8 +4,4 @@
 //! holds `kassa up`, which runs a whole cluster on one machine. `ARCHITECTURE.md` describes the other crates.
 
 pub mod cli;
-mod compat;
 pub mod version;
-
-#[doc(hidden)]
-pub use compat::*;

@@ -31,7 +31,6 @@
 pub mod attendance;
 pub mod breaks;
 pub mod collect;
-mod compat;
 pub mod effects;
 pub mod encoding;
 pub mod eventual;

@@ -18,7 +18,6 @@ pub mod health;
 mod help;
 mod manual;
 pub mod nginx_config;
-mod noop;
 mod period;
 pub mod recover;
 pub mod replace;
@@ -30,21 +29,15 @@ mod trace;
 pub mod up;
 mod upgrade;
 
-// Re-exports that keep the module paths of release 0.2.0 working.
-#[doc(hidden)]
-pub use {
-    kassa_import as import,
-    kassa_maintenance::convert,
-    kassa_server::{config, serve},
-    kassa_supervisor::parent,
-};
-
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use kassa_client::Token;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
+use kassa_import as import;
 use kassa_lab::{bench, compare, http, torture, verify};
-use kassa_maintenance::data;
+use kassa_maintenance::{convert, data};
+use kassa_server::serve;
+use kassa_supervisor::parent;
 use kassa_supervisor::prepared::{Preparing, Wanted};
 use std::sync::LazyLock;
 
@@ -222,7 +215,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Command::Recover(args) => recover::run(&args),
         Command::Convert(args) => convert::run(&args),
         Command::Verify(args) => verify::run(&args),
-        Command::Bench(args) => bench::run(&args, noop::start),
+        Command::Bench(args) => bench::run(&args),
         Command::Compare(args) => compare::run(&args, prepare_for_laboratory),
         Command::Torture(args) => torture::run(&args, prepare_for_laboratory),
         Command::Check(args) => check::run(&args),

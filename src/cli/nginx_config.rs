@@ -1,12 +1,13 @@
 //! `kassa nginx-config`: prints the configuration of the nginx in front of the pods.
 
+use super::up;
 use super::up::nginx::{CONTAINER_PODS_MIN, Front};
-use super::up::{self, layout};
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use kassa_client::place::DATA_DEFAULT;
 use kassa_contract::text::escape_lines;
 use kassa_contract::{fail, print, shell};
+use kassa_maintenance::data::layout;
 
 /// The default number of pods for Docker Compose.
 const CONTAINERS: u16 = 6;

@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use kassa_api::access::{ALL_EXTENSIONS, Grant, Grants, Right};
+use kassa_api::access::{EXTENSIONS, Grant, Grants, Right};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
@@ -111,7 +111,7 @@ fn list(dir: &Path) -> anyhow::Result<Exit> {
 
 /// The files that a token of this name may have.
 fn files(dir: &Path, name: &str) -> impl Iterator<Item = PathBuf> {
-    ALL_EXTENSIONS.iter().map(move |extension| dir.join(name).with_extension(extension))
+    EXTENSIONS.iter().map(move |extension| dir.join(name).with_extension(extension))
 }
 
 /// Writes a token's hash and rights to a file in `dir`, and returns the file's path.

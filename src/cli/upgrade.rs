@@ -65,16 +65,8 @@ async fn reports(pods: &[Target]) -> anyhow::Result<Vec<Report>> {
         answering.extend(operate::status(pod).await?.map(|status| (pod, status)));
     }
     let no_cluster = || fail::impossible("no cluster answers\nname a pod that runs with --url");
-    let (pod, status) =
+    let (pod, _) =
         answering.into_iter().max_by_key(|(_, status)| status.build.level_max).with_context(no_cluster)?;
-    if status.build.level_max == Level::FIRST {
-        return Err(fail::impossible(format!(
-            "pod {} is not ready for an upgrade: it runs kassa {}, and cannot tell what the other pods run\n\
-             nothing was changed: start every pod with the new build, and repeat `kassa upgrade`",
-            status.pod, status.build
-        ))
-        .into());
-    }
     let reports: Option<Vec<Report>> = operate::get(pod, "/reports").await?;
     reports.filter(|reports| !reports.is_empty()).with_context(no_cluster)
 }

@@ -1,15 +1,14 @@
 #!/usr/bin/env bash
 # Takes whole zones away from pods behind nginx, while clients buy and never retry. No request may fail. Needs nginx and jq.
-#   zones.sh KASSA PORT [OLD_KASSA]
+#   zones.sh KASSA PORT
 #
 # Each zone in turn is killed. Then the last one loses its disks, and its pods are refilled in the other zones.
-# With OLD_KASSA, a release without zones, the cluster of six pods begins with that release and is upgraded first.
+# The cluster of six pods forms without zones, and gets them under load.
 #
 # LAYOUTS='abca abcabc' chooses the clusters, with a letter for each pod's zone. RATE is the number of purchases a second.
 # On a quiet machine, LONGEST_MS=1000 also limits how long a request may take while zones are killed.
 # shellcheck source=tests/faults/pods.sh
 . "$(dirname "$0")/pods.sh"
-old=${3:+$(realpath "$3")}
 # In the last layout, the first three pods share a zone.
 read -ra layouts <<<"${LAYOUTS:-abca abcabc aaabbbccc}"
 
@@ -37,22 +36,19 @@ form() {
   start_nginx
 }
 
-form_and_upgrade() {
-  for pod in "${pods[@]}"; do start_pod "$pod" '' "$old"; done
+form_without_zones() {
+  for pod in "${pods[@]}"; do start_pod "$pod" ''; done
   for pod in "${pods[@]}"; do eventually ready "$pod"; done
   start_nginx
   buy
-  doctor_says 'knows no zones' || fail 'doctor does not miss the zones'
   for pod in "${pods[@]}"; do
     kill "${pids[pod]}"
     wait "${pids[pod]}" || fail "pod $pod ended with $?"
     start_pod "$pod" "$(zone_of "$pod")"
     eventually ready "$pod"
   done
-  doctor_says 'has no effect yet' || fail 'doctor does not say that zones need the upgrade'
-  operate upgrade --yes >/dev/null
   patiently is_spread
-  report 'upgraded and spread'
+  report 'given zones and spread'
 }
 
 # Leaves zone a dead, with its pods in $lost.
@@ -95,7 +91,7 @@ refill_in_other_zones() {
 
 for layout in "${layouts[@]}"; do
   mapfile -t pods < <(seq 0 $((${#layout} - 1)))
-  if [ -n "$old" ] && [ "${#pods[@]}" = 6 ]; then form_and_upgrade; else form; fi
+  if [ "${#pods[@]}" = 6 ]; then form_without_zones; else form; fi
   echo "$layout: the replicas are spread in second $SECONDS"
   kill_each_zone
   restart_without_the_zone

@@ -88,14 +88,12 @@ part_keys() {
         text=
       fi
     done < <("$kassa" serve --print-config)
-    # --print-config may hide these.
+    # Values beyond the ranges that --print-config names.
     for key in limits.log_bytes_max timing.{election_ms,dial_max_ms,handshake_ms}; do try_key "$key" "${NUMBERS[*]}"; done
   } | sort -uV >"$out/keys.txt"
 }
 
-part_openapi() {
-  if has_command openapi; then "$kassa" openapi >"$out/openapi.json"; fi
-}
+part_openapi() { "$kassa" openapi >"$out/openapi.json"; }
 
 # save NAME ARGUMENT…: keeps what a command prints with --json. Exit code 1 is a verdict, and comes with all fields.
 save() {
@@ -105,12 +103,7 @@ save() {
 # get FILE PATH: keeps what pod 0 answers to operators.
 get() { eventually curl -sf -o "$out/$1" "$(operators 0)$2"; }
 
-bench() {
-  local place=(--url "$(pod 0)")
-  # Only with --data does it report what a checkout costs.
-  if has_flag bench --data; then place=(--data data); fi
-  save "$1" bench "${place[@]}" --seconds 1 --clients 2 --items 10 --users 10 "${@:2}"
-}
+bench() { save "$1" bench --data data --seconds 1 --clients 2 --items 10 --users 10 "${@:2}"; }
 
 # What the commands that read the ledger print, after one order of /v1 with a refund.
 books() {
@@ -128,50 +121,42 @@ books() {
     "$kassa" export "$what" --data data 2>>up.log | sed -n "1s/^/$what /p"
   done >"$out/export-columns.txt"
   for what in prices balances locations shipments; do
-    if accepts export "$what"; then "$kassa" export "$what" --data data 2>>up.log | sed -n "1s/^/$what /p"; fi
+    "$kassa" export "$what" --data data 2>>up.log | sed -n "1s/^/$what /p"
   done >>"$out/export-columns.txt"
-  # A release without currencies refuses this order.
-  if curl -sf -o /dev/null -X PUT "${order%1}2" \
-    --data '{"lines": [{"sku": "MUG", "quantity": 1, "unit_price": "7.25"}], "currency": "EUR", "payment": "external"}'; then
-    get get-today.json /ledger/today
-  fi
+  curl -sSf -o /dev/null -X PUT "${order%1}2" \
+    --data '{"lines": [{"sku": "MUG", "quantity": 1, "unit_price": "7.25"}], "currency": "EUR", "payment": "external"}'
+  get get-today.json /ledger/today
 }
 
 part_cluster() {
-  local flags=() pods trace=0af7651916cd43dd8448eb211c80319c
-  if has_flag up --tls; then flags=(--tls); fi
+  local pods trace=0af7651916cd43dd8448eb211c80319c
   echo 'cluster.shards = 2' >kassa.toml
-  start "${flags[@]}"
+  start --tls
   pods=(--url "$(operators 0)" --url "$(operators 1)" --url "$(operators 2)")
 
   # Before the load, so that the exports are short.
-  if has_command export; then books; fi
+  books
   bench bench --count 20000
   bench bench-rate --orders http --count 100 --rate 20
   cp "$out/bench-rate.json" before.json
   bench bench-compare --orders http --count 100 --rate 20 --compare before.json
   get get-status.json /status
   save status status "${pods[@]}"
-  if has_command trace; then
-    curl -sSf -o /dev/null -X POST -H "traceparent: 00-$trace-b7ad6b7169203331-01" "$(pod 0)/payment/add_funds/0/1"
-    eventually curl -sf -o /dev/null "$(operators 0)/traces/$trace"
-    save trace trace "$trace" "${pods[@]}"
-    save trace-list trace "${pods[@]}"
-    get get-lookup.json /lookup/user/0
-    get metrics.txt /metrics
-  fi
+  curl -sSf -o /dev/null -X POST -H "traceparent: 00-$trace-b7ad6b7169203331-01" "$(pod 0)/payment/add_funds/0/1"
+  eventually curl -sf -o /dev/null "$(operators 0)/traces/$trace"
+  save trace trace "$trace" "${pods[@]}"
+  save trace-list trace "${pods[@]}"
+  get get-lookup.json /lookup/user/0
+  get metrics.txt /metrics
 
   lose_disk
   eventually grep -qs 'kassa replace' data/pod-2/log
   save status-down status "${pods[@]}"
-  if has_command doctor; then save doctor doctor "${pods[@]}"; fi
+  save doctor doctor "${pods[@]}"
   replace_disk "$out/replace.json"
   stop
-  # e732328 has no tokens, and its identity files are converted.
-  if has_command token; then
-    "$kassa" token new --dir tokens --name shop --right={shop,load,read,operate} >/dev/null 2>&1
-    cp tokens/shop.token data/pod-2/identity "$out/"
-  fi
+  "$kassa" token new --dir tokens --name shop --right={shop,load,read,operate} >/dev/null 2>&1
+  cp tokens/shop.token data/pod-2/identity "$out/"
 }
 
 part_torture() { PATH=/nonexistent save torture torture --http-port "$port" --minutes 0.2 --seed 4 --faults kill --clients 2; }

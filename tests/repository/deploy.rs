@@ -1,4 +1,4 @@
-//! What is committed for containers is what the program says, and works with the releases that a pod may go back to.
+//! What is committed for containers is what the program says.
 
 use std::path::Path;
 use std::process::Command;
@@ -37,23 +37,6 @@ fn the_nginx_of_kubernetes_and_compose_is_told_what_kassa_prints() {
             printed.stdout == committed,
             "{file} is old: `cargo run -- nginx-config --for {place} > {file}`"
         );
-    }
-}
-
-/// 502ec2a ends with exit code 2 on a variable that it does not know.
-#[test]
-fn pods_get_only_variables_that_502ec2a_knows() {
-    let known = "POD DATA HTTP OPERATOR FABRIC PEERS STOP_DELAY_S API_TOKENS API_OPEN API_HOSTS TLS_CA TLS_CERT TLS_KEY \
-                 CLUSTER_SHARDS CLUSTER_PODS CLUSTER_LEADERS CLUSTER_STATEFULSET CLUSTER_REPLICAS \
-                 CLUSTER_REPLACE_LOST_AFTER_S TRACE_OTLP LIMITS_MEMORY_MB LOG";
-    for file in OF_PODS {
-        let text = settings(file).join(" ");
-        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-        let variables: Vec<&str> = words.filter_map(|word| word.strip_prefix("KASSA_")).collect();
-        assert!(!variables.is_empty(), "{file} sets no variable");
-        for variable in variables {
-            assert!(known.split(' ').any(|known| known == variable), "{file} sets KASSA_{variable}");
-        }
     }
 }
 

@@ -7,6 +7,4 @@ mod deploy;
 mod formats;
 mod hostile;
 mod links;
-mod moved_items;
-mod released_paths;
 mod tidy;

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Three pods of a release are rolled forward, back and forward, and the level is raised. Meanwhile `kassa verify` runs again
 # and again, beside clients of `kassa bench` that never retry. If the level has risen, the release has to be refused.
-# If the release has a ledger, shop.sh adds purchases, holds and a backup. From level 3 on, it adds refunds with tax,
-# and from level 4 on, corrections.
+# shop.sh adds purchases, holds, refunds with tax, corrections and a backup. The release is 0.4.0 or later.
 #   roll.sh NEW_KASSA PORT OLD_KASSA      `build.sh COMMIT` makes the old one. Needs nginx, jq and Python.
 # CLIENTS=2 RATE=5 makes the load lighter, for debug builds.
 # shellcheck source=tests/faults/lib.sh
@@ -14,15 +13,11 @@ client_count=${CLIENTS:-8}
 # shellcheck source=tests/upgrade/shop.sh
 . "$(dirname "$0")/shop.sh"
 
-# 502ec2a does not name its level.
-highest_level() { "$1" --version | sed -E 's/.*highest cluster level ([0-9]+).*/\1/; t; s/.*/1/'; }
+highest_level() { "$1" --version | sed -E 's/.*highest cluster level ([0-9]+).*/\1/'; }
 old_level=$(highest_level "$old")
 new_level=$(highest_level "$new")
 [ "$new_level" -ge "$old_level" ] || fail "$new supports only lower levels than $old"
 with_new_level() { if [ "$new_level" -gt "$old_level" ]; then "$@"; fi; }
-with_ledger() { if [ "$old_level" -ge 2 ]; then "$@"; fi; }
-with_tax() { if [ "$old_level" -ge 3 ]; then "$@"; fi; }
-with_corrections() { if [ "$old_level" -ge 4 ]; then "$@"; fi; }
 
 # `kassa up` starts a pod that has ended from this path again, whichever build lies there by then.
 installed=$work/kassa
@@ -36,14 +31,14 @@ roll() {
   local pod before
   install_build "$1"
   for pod in "${@:2}"; do
-    with_ledger place_holds
+    place_holds
     before=$(pid_of "$pod")
     kill "$before"
     eventually has_restarted "$pod" "$before"
     cmp -s "/proc/$(pid_of "$pod")/exe" "$1" || fail "pod $pod does not run $1"
-    with_ledger end_holds
-    with_tax refund_book
-    with_corrections track_empty_reference
+    end_holds
+    refund_book
+    track_empty_reference
     verified_once_more
   done
   echo "pods ${*:2} run $("$1" --version)"
@@ -77,7 +72,7 @@ old_build_is_refused() {
   install_build "$old"
   kill "$(pid_of 2)"
   eventually grep 'pod 2 ended (exit code 4)' "$work/up"
-  grep -E "identity is of (version 2, and this kassa knows 1|cluster level $new_level, and)" "$data/pod-2/log" || fail 'the old build gave no reason'
+  grep -F "identity is of cluster level $new_level, and" "$data/pod-2/log" || fail 'the old build gave no reason'
 
   "$old" serve --config "$data/pod-2/kassa.toml" --data "$work/empty" --with-parent $$ >"$work/empty.log" 2>&1 &
   empty=$!
@@ -94,22 +89,22 @@ clients_begin --overwrite --clients "$client_count" ${RATE:+--rate "$RATE"}
 verify_until_told &
 verifier=$!
 trap 'kill $verifier $shoppers $corrector $follower 2>/dev/null || true; clean_up' EXIT
-with_ledger shop_begins
-with_tax refund_book
+shop_begins
+refund_book
 
 roll "$new" 0 1
 with_new_level refuses 3 "pod 2 runs $("$old" --version | cut -d ' ' -f 1,2)" "$new" upgrade --url "$operators" --yes
 roll "$new" 2
-with_ledger follow_with "$new"
+follow_with "$new"
 with_new_level refuses 3 'There is no way back' "$new" upgrade --url "$operators"
 roll "$old" 2 1 0
-with_ledger follow_with "$old"
+follow_with "$old"
 roll "$new" 1 2 0
-with_ledger follow_with "$new"
-with_ledger stop_following
-with_ledger audit_backup_with "$old"
-with_ledger audit_backup_with "$new"
-with_ledger follow_with "$new"
+follow_with "$new"
+stop_following
+audit_backup_with "$old"
+audit_backup_with "$new"
+follow_with "$new"
 "$new" upgrade --data "$data" --yes
 verified_once_more
 eventually is_raised
@@ -120,11 +115,11 @@ wait "$verifier"
 [ ! -e "$work/wrong" ] || fail "$(cat "$work/verify")"
 echo "$(runs) runs of kassa verify found nothing wrong"
 clients_end
-with_ledger shop_ends
+shop_ends
 
 with_new_level old_build_is_refused
 sells 0
 stop
 whole
-with_ledger restore_all
+restore_all
 echo 'the upgrade lost nothing'

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The part of roll.sh for a release that has a ledger: purchases, holds and corrections of /v1, and a backup that the release begins.
+# For roll.sh: purchases, holds and corrections of /v1, and a backup that the release begins.
 # shellcheck disable=SC2154 # roll.sh and faults/lib.sh set the variables.
 shoppers_script=$(realpath "$(dirname "$0")/../backup/shoppers.py")
 backup=$work/backup
@@ -7,15 +7,11 @@ shoppers='' corrector='' follower='' holds=0
 refund_taxes=()
 
 shop_begins() {
-  local flags=()
-  if [ "$old_level" -ge 3 ]; then flags=(--tax); fi
-  python3 "$shoppers_script" buy-without-retries "$shop" "$work/acknowledged" "${flags[@]}" &
+  python3 "$shoppers_script" buy-without-retries "$shop" "$work/acknowledged" --tax &
   shoppers=$!
   eventually test -s "$work/acknowledged"
-  if [ "$old_level" -ge 4 ]; then
-    correct_until_told &
-    corrector=$!
-  fi
+  correct_until_told &
+  corrector=$!
   backup_began=$("$old" backup "$backup" --data "$data" | sed -n 's/.*any time from \([^ ]*\) to .*/\1/p')
   follow_with "$old"
 }
@@ -114,7 +110,7 @@ restore_all() {
   rm -rf "$data"
   "$new" restore "$backup" --into "$data" >"$work/restored" || fail "$(cat "$work/restored")"
   start --config "$data/restored.toml"
-  shop=http://127.0.0.1:$port with_tax refund_book
+  shop=http://127.0.0.1:$port refund_book
   python3 "$shoppers_script" check "http://127.0.0.1:$port" "$work/acknowledged" "$(date -u +%FT%TZ)" ''
   "$new" audit --data "$data"
   stop

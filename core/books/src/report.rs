@@ -1,18 +1,14 @@
 //! The sums of one day. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
 
-mod compat;
 mod voids;
 
-pub use compat::report;
 pub use voids::{VoidedRefunds, Voids};
 
-use super::sales::voids_by_day;
 use super::{Cluster, Result, heads, read, seek, shards_of};
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderState, Payment};
-use kassa_contract::sales::MoneySum;
 use kassa_protocols::ids::Module;
 use kassa_shop::ledger::{CartEvent, Change, Entry, OrderEvent};
 use std::collections::BTreeMap;
@@ -160,7 +156,7 @@ impl Report {
 ///
 /// # Errors
 /// If a shard does not answer, or its ledger is damaged.
-pub async fn report_with_voids(
+pub async fn report(
     cluster: &impl Cluster,
     times: Range<LedgerTime>,
     mut progress: impl FnMut(u64, u64),
@@ -200,15 +196,4 @@ pub async fn today(cluster: &impl Cluster, now: LedgerTime) -> Result<Sales> {
     let mut sum = Sales::default();
     found.iter().filter(|(head, _)| head.time.day() == now.day()).for_each(|(head, _)| sum.add(head.today));
     Ok(sum)
-}
-
-/// The refunds without a currency that were voided on the day of [`today`]. Needs cluster level 4.
-///
-/// # Errors
-/// If a shard does not answer.
-pub async fn voided_today(cluster: &impl Cluster, now: LedgerTime) -> Result<MoneySum> {
-    const DAY_MS: u64 = 86_400_000;
-    let midnights = [now.day(), now.day() + 1].map(|day| LedgerTime(day * DAY_MS));
-    let voids = voids_by_day(cluster, &midnights).await?;
-    Ok(voids.days[0].get(&None).map(|sums| sums.refunds).unwrap_or_default())
 }

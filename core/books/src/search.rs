@@ -2,10 +2,6 @@
 //!
 //! A search for orders merges the keys of the shards' indexes, and then fetches only the orders of its page.
 
-mod compat;
-
-pub use compat::orders;
-
 use super::cursor::Cursor;
 use super::pages::{self, BYTES_MAX, CALLS_MAX, Page};
 use super::{Cluster, Error, Result, shards_of, unexpected};

@@ -54,11 +54,6 @@ pub use pod::{Node, inspect::NodeMetrics};
 pub use shards::{carts::Meta as OrdersMeta, export, locate};
 pub use wal::{log, log::store_of, timelines};
 
-#[doc(hidden)]
-pub use pod::compat::Figures;
-/// The name of [`locate`] up to release 0.5.0.
-pub use pod::compat::lookup;
-
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;

@@ -119,9 +119,6 @@ pub struct LoggedBatch {
     loaded: bool,
 }
 
-#[doc(hidden)]
-pub use crate::compat::Entry;
-
 /// The state machine of the cluster group.
 #[derive(Debug, Default)]
 pub struct Cluster {

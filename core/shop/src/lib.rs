@@ -26,7 +26,6 @@
 pub mod batch;
 pub mod checkout;
 pub mod cluster;
-mod compat;
 pub mod context;
 pub mod delivery;
 pub mod disks;

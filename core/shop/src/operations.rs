@@ -41,9 +41,6 @@ pub enum Access<M: Machine> {
     Lookup(M::Query),
 }
 
-#[doc(hidden)]
-pub use crate::compat::OrderOp;
-
 /// An operation on an existing cart.
 #[derive(Clone, Debug)]
 pub enum CartOp {

@@ -32,10 +32,7 @@ pub use queries::Query;
 pub use reservations::Reservation;
 pub use restore::Owed;
 
-#[doc(hidden)]
-pub use crate::compat::{BATCHES, batch_key};
-
-use super::batch::{BatchRecord, Load, newest_covering, store_batch};
+use super::batch::{BATCHES, BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};
 use super::delivery;
 use super::ledger::{self, Accounts, Before, Body, Change, ColdRead, Ledger, Move, Sale, decode_account};

@@ -22,9 +22,7 @@ use tracing::{info, warn};
 
 /// The extensions of token files, oldest first. A pod refuses to start if a token has an unknown right, but ignores files with
 /// an unknown extension. So each new right brings a new extension.
-pub const ALL_EXTENSIONS: &[&str] = &[EXTENSIONS[0], EXTENSIONS[1], "token3"];
-/// The extensions that releases 0.2.0 and 0.3.0 read. Release 0.1.0 reads only the first.
-pub const EXTENSIONS: [&str; 2] = ["token", "token2"];
+pub const EXTENSIONS: &[&str] = &["token", "token2", "token3"];
 const PREFIX: &str = "kassa_";
 const READ_EVERY: Duration = Duration::from_secs(1);
 
@@ -89,7 +87,7 @@ impl Grant {
             Right::View => 1,
             Right::Warehouse => 2,
         };
-        ALL_EXTENSIONS[self.rights.iter().map(generation).max().unwrap_or_default()]
+        EXTENSIONS[self.rights.iter().map(generation).max().unwrap_or_default()]
     }
 }
 
@@ -128,7 +126,7 @@ impl Grants {
         let mut grants = Self::default();
         for entry in kassa_storage::litter::entries(dir)? {
             let file = entry.path();
-            let is_token = file.extension().is_some_and(|it| ALL_EXTENSIONS.iter().any(|known| it == *known));
+            let is_token = file.extension().is_some_and(|it| EXTENSIONS.iter().any(|known| it == *known));
             let Some(name) = file.file_stem().filter(|_| is_token) else { continue };
             // Do not report the TOML parser's error. That error quotes the file, into which somebody may have pasted the token
             // itself.

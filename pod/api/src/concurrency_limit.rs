@@ -14,9 +14,6 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-#[doc(hidden)]
-pub use crate::compat::Door;
-
 /// After this time, a running request passes its slot to the next queued request, and continues without one. Even a busy pod
 /// answers several times faster. So a request that takes this long is blocked, as on a missing leader, and uses no processor.
 const SLOT_HELD_MAX: Duration = Duration::from_millis(250);

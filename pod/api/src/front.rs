@@ -25,19 +25,8 @@ use std::sync::{Arc, LazyLock};
 const DOCS_POLICY: &str = "default-src 'self'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
                            base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// The path prefix of `/replace/{pod}`, the operators' route that declares a pod's disk lost.
-///
-/// That route must not be reachable through nginx, so it accepts only requests that are marked as [`Direct`]. Marking a request
-/// costs an allocation, so only requests with this prefix are marked.
-pub const DIRECT_ONLY: &str = "/replace/";
-
 /// The beginnings of the paths that read or change the shop's data.
 const SHOP_PATHS: [&str; 4] = ["/v1/", "/orders/", "/stock/", "/payment/"];
-
-/// Marks a request that did not come through nginx. Such a request is recognized by the lack of a request id, which nginx
-/// always adds.
-#[derive(Clone, Copy, Debug)]
-pub struct Direct;
 
 /// The HTTP service of the shops' port: the checks that all requests share, in front of the router.
 #[derive(Clone)]
@@ -94,9 +83,6 @@ impl Front {
         // push out the traces of customers. Every token that may write has the right `warehouse`.
         let is_known = self.shop.gate.check(request.headers(), Right::Warehouse).is_ok();
         let begun = is_known.then(|| RequestStart::new(request.method(), request.uri(), request.headers()));
-        if request.uri().path().starts_with(DIRECT_ONLY) && !request.headers().contains_key(key::ID_HEADER) {
-            request.extensions_mut().insert(Direct);
-        }
         let id = key::identify(request.headers_mut());
         let key = key::of_headers(request.headers());
         if !request.headers().contains_key(key::HEADER) {
@@ -157,8 +143,7 @@ async fn no_such_path(State(shop): State<Arc<Shop>>) -> Response {
     shop.refuse(unknown_path())
 }
 
-#[must_use]
-pub fn unknown_path() -> Problem {
+fn unknown_path() -> Problem {
     Problem::new(Code::NoSuchPath, "this path does not exist: /docs lists all paths")
 }
 

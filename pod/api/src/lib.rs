@@ -23,7 +23,6 @@ pub mod arguments;
 pub mod body;
 pub mod browsers;
 pub mod bulk;
-mod compat;
 pub mod concurrency_limit;
 pub mod contract;
 pub mod document;
@@ -51,9 +50,6 @@ pub use contract::document;
 pub use front::Front;
 pub use server::serve;
 pub use shop::Shop;
-
-#[doc(hidden)]
-pub use compat::{door, many, noted, tally};
 
 use std::time::Duration;
 

@@ -7,9 +7,6 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-#[doc(hidden)]
-pub use crate::compat::{Asked, Tally};
-
 /// The route label of every checkout, including each checkout of a bulk request.
 pub const CHECKOUT: &str = "/orders/checkout";
 /// The route label of requests that reach no route.

@@ -40,7 +40,7 @@ pub struct Shop {
     pub(super) handle: Handle,
     pub gate: Gate,
     /// The released name of [`Self::trace_sampler`].
-    pub notes: TraceSampler,
+    trace_sampler: TraceSampler,
     limit: ConcurrencyLimit,
     /// A separate, small concurrency limit for reads of the ledger, so that sales never queue behind such reads.
     pub(super) readers: ConcurrencyLimit,
@@ -61,7 +61,7 @@ impl Shop {
         Self {
             handle,
             gate,
-            notes: TraceSampler::default(),
+            trace_sampler: TraceSampler::default(),
             limit,
             readers: ConcurrencyLimit::new(READERS_MAX, READERS_SERVED_MAX, limits.queue_wait),
             searches: SearchLimit::new(limits.queue_wait),
@@ -78,7 +78,7 @@ impl Shop {
 
     #[must_use]
     pub const fn trace_sampler(&self) -> &TraceSampler {
-        &self.notes
+        &self.trace_sampler
     }
 
     /// Returns the number of operations in progress, and how many of them are still queued.

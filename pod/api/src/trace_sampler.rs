@@ -10,9 +10,6 @@ use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
-#[doc(hidden)]
-pub use crate::compat::{Noted, Notes};
-
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);
 /// The most requests that have been selected for tracing, and wait for their traces to be collected from all pods. Requests

@@ -10,9 +10,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::watch;
 
-#[doc(hidden)]
-pub use crate::compat::Illness;
-
 /// The faults of the links to and from one peer. The default has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkFault {

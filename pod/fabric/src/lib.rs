@@ -17,7 +17,6 @@
 //! - [`Links`]: the event loop's interface. `outgoing` and `incoming` are the two ends of a link, and [`frame`] is the codec.
 //! - `handshake_limit` bounds concurrent handshakes, `log_throttle` drops repeated warnings, and [`faults`] injects faults.
 
-mod compat;
 pub mod faults;
 pub mod formation;
 pub mod formed;

@@ -15,7 +15,6 @@
 //! - [`faults`] and [`failpoint`]: faults and crashes that tests inject.
 
 pub mod clock;
-mod compat;
 mod event_log;
 pub mod event_loop;
 pub mod failpoint;
@@ -31,6 +30,3 @@ pub mod stores;
 pub mod version;
 
 pub use handle::Handle;
-
-#[doc(hidden)]
-pub use compat::figures;

@@ -12,9 +12,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
-#[doc(hidden)]
-pub use crate::compat::Figures;
-
 const MAIL_MAX: usize = 256;
 
 /// The node's metrics, with those of the disk, the links and the event loop.

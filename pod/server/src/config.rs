@@ -1,14 +1,12 @@
 //! A pod's configuration. Flags override the environment, which overrides the TOML file.
 //!
 //! An unknown key or an invalid value is an error that names its source, because an operator would otherwise rely on a setting
-//! that has no effect. Two cases get only a warning: `retired` settings that an earlier release accepted, and unknown `KASSA_`
-//! variables, which may be meant for another program.
+//! that has no effect. An unknown `KASSA_` variable gets only a warning, since it may be meant for another program.
 
 mod keys;
 pub mod parsers;
 mod pattern;
 mod print;
-mod retired;
 
 pub use kassa_startup::{Setting, in_file, read_file, toml_value};
 pub use keys::Config;
@@ -29,8 +27,8 @@ const OF_CLIENTS: [&str; 4] = ["KASSA_BIN", "KASSA_URL", "KASSA_TRUST_ANSWERS", 
 /// Parts of the names of variables that Kubernetes sets for each service, such as `KASSA_SERVICE_HOST`. Such variables cause no
 /// warning about an unknown key.
 const OF_SERVICES: [&str; 3] = ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT_"];
-/// The Kubernetes manifests pass `cluster.zone` in this variable, which `KASSA_CLUSTER_ZONE` overrides. They cannot use that
-/// name, because release 0.1.0 exits on an unknown `KASSA_` variable, and a pod must be able to go back to that release.
+/// The Kubernetes manifests pass `cluster.zone` in this variable, which `KASSA_CLUSTER_ZONE` overrides. So an overlay can set
+/// the zone without touching the base's variables.
 const ZONE_LABEL: &str = "POD_TOPOLOGY_ZONE";
 
 /// The name of a key's environment variable.
@@ -58,7 +56,6 @@ impl Environment {
     fn of(variables: impl Iterator<Item = (String, String)>) -> Self {
         let command = Config::command();
         let keys = command.get_arguments().filter_map(|key| key.get_long());
-        let keys = keys.chain(retired::KEYS.map(|(key, _)| key));
         let keys: BTreeMap<String, &str> = keys.map(|key| (variable(key), key)).collect_tree();
         let is_of_service =
             |name: &str| name.ends_with("_PORT") || OF_SERVICES.iter().any(|part| name.contains(part));
@@ -85,7 +82,7 @@ impl Environment {
 }
 
 /// Finds the key most similar to `name`, to suggest it in a message. The parts after the last dot are compared too, to catch a
-/// key in the wrong section. Retired keys are never suggested.
+/// key in the wrong section.
 fn nearest_key(name: &str) -> String {
     let last_part = |name: &str| name.rsplit('.').next().unwrap_or_default().to_lowercase();
     let whole = |name: &str| name.replace('.', "_").to_lowercase();
@@ -97,7 +94,7 @@ fn nearest_key(name: &str) -> String {
         (by_whole + by_last_part).max(2.0 * by_whole) + f64::from(is_misplaced)
     };
     let command = Config::command();
-    let keys = command.get_arguments().filter(|key| !key.is_hide_set()).filter_map(|key| key.get_long());
+    let keys = command.get_arguments().filter_map(|key| key.get_long());
     keys.max_by(|one, other| likeness(one).total_cmp(&likeness(other))).unwrap_or_default().to_owned()
 }
 
@@ -105,8 +102,6 @@ fn nearest_key(name: &str) -> String {
 #[derive(Debug, Default)]
 pub struct Settings {
     by_key: BTreeMap<String, Setting>,
-    /// At most one warning per key, however often the key was set.
-    warnings: BTreeMap<String, String>,
 }
 
 impl Settings {
@@ -117,10 +112,8 @@ impl Settings {
     pub fn check(settings: impl IntoIterator<Item = Setting>) -> Result<Self, Failure> {
         let command = Config::command();
         let mut checked = Self::default();
-        for mut setting in settings {
-            let has_effect = command.get_arguments().any(|key| key.get_long() == Some(setting.key()));
-            let successor = retired::successor(setting.key());
-            if !has_effect && successor.is_none() {
+        for setting in settings {
+            if command.get_arguments().all(|key| key.get_long() != Some(setting.key())) {
                 let (place, key, nearest) =
                     (setting.place(), setting.key().escape_debug(), nearest_key(setting.key()));
                 let advice = "`kassa serve --print-config` shows all of them";
@@ -133,35 +126,10 @@ impl Settings {
                            and commands take theirs from KASSA_TOKEN";
                 return Err(setting.refused(why));
             }
-            let mut notes = Vec::new();
-            if let Some(successor) = successor {
-                let effect = if has_effect { "but still counts" } else { "and has no effect" };
-                notes
-                    .push(format!("this key is retired, {effect}; the nearest current key is `{successor}`"));
-            }
-            if let Some(value) = retired::nearest_value(setting.key(), setting.text()) {
-                notes.push(format!(
-                    "{value} is used instead of {}, as the nearest value that works",
-                    setting.text()
-                ));
-                setting = Setting::new(setting.place(), setting.key(), value);
-            }
-            let why = if has_effect {
-                wrong(&setting)
-            } else {
-                setting.text().parse::<u64>().err().map(|_| "is not a whole number".to_owned())
-            };
-            if let Some(why) = why {
+            if let Some(why) = wrong(&setting) {
                 return Err(setting.refused(&format!("{:?} {why}", setting.text())));
             }
-            checked.warnings.remove(setting.key());
-            if !notes.is_empty() {
-                let warning = format!("{}: `{}`: {}", setting.place(), setting.key(), notes.join("; "));
-                checked.warnings.insert(setting.key().to_owned(), warning);
-            }
-            if has_effect {
-                checked.by_key.insert(setting.key().to_owned(), setting);
-            }
+            checked.by_key.insert(setting.key().to_owned(), setting);
         }
         Ok(checked)
     }
@@ -173,12 +141,6 @@ impl Settings {
 
     pub fn iter(&self) -> impl Iterator<Item = &Setting> {
         self.by_key.values()
-    }
-
-    /// Warnings about obsolete keys of an earlier release, and about values that were clamped because their key's range has
-    /// narrowed.
-    pub fn warnings(&self) -> impl Iterator<Item = &String> {
-        self.warnings.values()
     }
 
     /// The keys that have no default, and are not set.

@@ -17,7 +17,3 @@ mod office;
 pub mod operator;
 pub mod release;
 pub mod serve;
-
-// Release 0.3.0 exported this module here.
-#[doc(hidden)]
-pub use kassa_startup::logging;

@@ -78,8 +78,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
     }
     let mut limits = memory::limits(&config)?;
     limits.api.connections_max = limits.api.connections_max.min(OpenFiles::now().connections);
-    let runtime = port::runtime(config.retired.io_threads.unwrap_or_else(io_threads))
-        .context("the threads that serve cannot be started")?;
+    let runtime = port::runtime(io_threads()).context("the threads that serve cannot be started")?;
     let served = runtime.block_on(serve(config, limits, args));
     // The remaining tasks hold nothing that needs a clean shutdown.
     runtime.shutdown_background();
@@ -108,7 +107,6 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let fabric = listen("fabric", config.fabric)?;
     let listener = listen_to_operators(&config)?;
     let (handle, inbox) = Handle::channel(INBOX_EVENTS_MAX, faults.clock.clone());
-    let moved_routes = operator::moved::routes(handle.clone(), &gate, config.hosts(), args.is_run_by_up());
     let shop = Arc::new(Shop::new(handle.clone(), &limits.api, gate));
     let setup = operator::Setup {
         pod: config.pod,
@@ -123,7 +121,7 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let cluster =
         operator::start(listener, sources, setup).context("the operators' port cannot be served")?;
     let (close, closed) = oneshot::channel::<()>();
-    let front = Front::with_routes(shop, moved_routes.merge(office::routes(&config, handle.clone())));
+    let front = Front::with_routes(shop, office::routes(&config, handle.clone()));
     let clients = port::spawn_shops(http, front, limits.api.clone(), closed);
     let start = Start { config, limits, handle: handle.clone(), inbox, fabric, network, faults };
     let running = tokio::select! {
@@ -155,7 +153,7 @@ fn listen(key: &str, address: SocketAddr) -> anyhow::Result<TcpListener> {
 }
 
 /// Opens the operators' port. If the key `operator` is not set and the default port is taken, the pod warns and runs without this
-/// port. The first release had no such key, so its configurations would otherwise fail with several pods on one machine.
+/// port. So several pods on one machine need not name an operators' port each.
 fn listen_to_operators(config: &Config) -> anyhow::Result<Option<std::net::TcpListener>> {
     match kassa_net::listen(config.operator).and_then(TcpListener::into_std) {
         Ok(listener) => Ok(Some(listener)),

@@ -43,7 +43,7 @@ pub struct ReportArgs {
 /// If the day or the zone is invalid, or the cluster or the backup cannot be read.
 pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     let (date, times) = day(&args.day, &args.zone, Timestamp::now())?;
-    let (report, voids) = args.source.read()?.report_with_voids(times.clone())?;
+    let (report, voids) = args.source.read()?.report(times.clone())?;
     let Report {
         as_of,
         began,

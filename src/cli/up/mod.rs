@@ -18,9 +18,6 @@ mod survey;
 mod welcome;
 mod zones;
 
-#[doc(hidden)]
-pub use {super::prepare_for_laboratory as prepare_new, kassa_maintenance::data::layout};
-
 use super::{certs, token};
 use anyhow::Context;
 use clap::Args;
@@ -34,6 +31,7 @@ use kassa_client::{Target, Token};
 use kassa_contract::exit::say;
 use kassa_contract::fail;
 use kassa_fabric::identity::Identity;
+use kassa_maintenance::data::layout;
 use kassa_server::config::Config;
 use kassa_supervisor::children::Spec;
 use kassa_supervisor::prepared::{self, Prepared, PreparedFront};

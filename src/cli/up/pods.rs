@@ -11,43 +11,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use toml::{Table, Value};
 
-/// The shared keys that builds of cluster level 1 know. Only these go into a pod's file, because such a build refuses unknown keys,
-/// and a pod must be able to roll back to that build.
-const KEYS_OF_LEVEL_1: [&str; 25] = [
-    "stop_delay_s",
-    "api.tokens",
-    "api.open",
-    "api.hosts",
-    "tls.ca",
-    "tls.cert",
-    "tls.key",
-    "cluster.shards",
-    "cluster.pods",
-    "cluster.leaders",
-    "cluster.statefulset",
-    "cluster.replicas",
-    "cluster.replace_lost_after_s",
-    "payment.protocol",
-    "payment.pods",
-    "stock.protocol",
-    "stock.write_quorum",
-    "stock.pods",
-    "checkout.commit",
-    "trace.otlp",
-    "limits.memory_mb",
-    "limits.log_bytes_max",
-    "timing.election_ms",
-    "timing.dial_max_ms",
-    "timing.handshake_ms",
-];
-
 /// The configuration that all pods have in common, from a file and from flags.
 #[derive(Debug)]
 pub struct Shared {
     /// The settings that go into each pod's configuration file.
     table: Table,
-    /// The settings that are not in [`KEYS_OF_LEVEL_1`], as `--set` arguments.
-    arguments: Vec<String>,
     /// The number of pods that get addresses, including pods that may be added later.
     room: u16,
 }
@@ -78,8 +46,7 @@ impl Shared {
             .into());
         }
         let mut table = Table::new();
-        let is_for_file = |setting: &&Setting| KEYS_OF_LEVEL_1.contains(&setting.key());
-        for setting in Settings::check(settings.clone())?.iter().filter(is_for_file) {
+        for setting in Settings::check(settings.clone())?.iter() {
             set(&mut table, setting.key(), setting.text());
         }
         let environment = Environment::of_process();
@@ -100,17 +67,11 @@ impl Shared {
         }
         settings.push(Setting::new("`kassa up`", "cluster.pods", size.pods()));
         set(&mut table, "cluster.pods", &size.pods().to_string());
-        let mut shared = Self { table, arguments: Vec::new(), room };
+        let shared = Self { table, room };
         settings.extend(
             shared.own(0, Path::new(""), ports).map(|(key, text)| Setting::new("`kassa up`", key, text)),
         );
-        let settings = Settings::check(settings)?;
-        settings.warnings().for_each(|warning| say(warning));
-        let others =
-            settings.iter().filter(|setting| !is_for_file(setting) && !OWN_KEYS.contains(&setting.key()));
-        shared.arguments =
-            others.map(|setting| format!("--set={}={}", setting.key(), setting.text())).collect();
-        Ok((shared, settings.config()?))
+        Ok((shared, Config::read(settings)?))
     }
 
     /// Turns on TLS between the pods, with the files in the directory `certificates`.
@@ -161,7 +122,7 @@ impl Shared {
             Spec {
                 name: format!("pod {pod}"),
                 program: program.clone(),
-                arguments: arguments.map(str::to_owned).into_iter().chain(self.arguments.clone()).collect(),
+                arguments: arguments.map(str::to_owned).into(),
                 log: dir.join("log"),
                 config: Some((config, text)),
                 pid_file: Some(dir.join("pid")),

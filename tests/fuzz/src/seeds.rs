@@ -24,7 +24,7 @@ fn main() {
             "config",
             vec![
                 kassa_server::config::print().into_bytes(),
-                b"pod = 0\ndata = \"x\"\npeers = [{pod = 0, fabric = \"h:1\"}]\n[limits]\nrequests_max = 5\n"
+                b"pod = 0\ndata = \"x\"\npeers = [{pod = 0, fabric = \"h:1\"}]\n[limits]\nmemory_mb = 512\n"
                     .to_vec(),
             ],
         ),

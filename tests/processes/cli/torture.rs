@@ -34,13 +34,9 @@ fn a_sound_cluster_bears_it() {
     }
     assert!(!report["faults"].as_array().unwrap().is_empty());
     assert!(report["inconsistencies"].as_object().unwrap().values().all(|count| *count == 0));
-    // What programs of the first release read.
-    assert_eq!(
-        (&report["errors_while_at_most_one_pod_was_ill"], &report["bin_ms"]),
-        (&0.into(), &1_000.into())
-    );
-    assert!(report["told_and_failed_per_bin"][0][0].is_u64(), "{report}");
-    assert!(report["after_the_faults"]["throughput_back_after_ms"].is_u64(), "{report}");
+    assert_eq!(report["unexcused"], serde_json::json!([]));
+    assert!(report["told_and_failed_per_second"][0][0].is_u64(), "{report}");
+    assert!(report["after_the_faults"]["throughput_back_after_s"].is_u64(), "{report}");
     let page = std::fs::read_to_string(data.path().join("torture.html")).unwrap();
     assert!(page.contains("<svg") && page.contains("all good"), "{page}");
 }

@@ -34,37 +34,13 @@ fn sells_at(end: usize, except: &[&str], more: &[&str]) {
 #[test]
 fn a_cluster_sells_with_the_lowest_values() {
     let _turn = heavy_turn();
-    let retired = [
-        "--set=limits.connections_max=1",
-        "--set=limits.requests_max=1",
-        "--set=limits.served_max=1",
-        "--set=limits.io_threads=1",
-        "--set=timing.idle_wait_ms=10",
-        "--set=timing.queue_wait_ms=0",
-        "--set=timing.drain_wait_ms=0",
-    ];
-    sells_at(
-        0,
-        &[],
-        &[&retired[..], &["--set=stock.write_quorum=1", "--set=payment.pods=1", "--set=stock.pods=1"]]
-            .concat(),
-    );
+    sells_at(0, &[], &["--set=stock.write_quorum=1", "--set=payment.pods=1", "--set=stock.pods=1"]);
 }
 
 #[test]
 fn a_cluster_sells_with_the_highest_values() {
-    let retired = [
-        "--set=limits.connections_max=1000000",
-        "--set=limits.requests_max=1000000",
-        "--set=limits.served_max=1000000",
-        "--set=limits.io_threads=256",
-        "--set=timing.commit_stall_ms=600000",
-        "--set=timing.idle_wait_ms=86400000",
-        "--set=timing.queue_wait_ms=9000",
-        "--set=timing.drain_wait_ms=4500",
-    ];
     let others = ["--set=stock.write_quorum=all", "--set=cluster.shards=2"];
-    sells_at(1, &["cluster.replicas", "cluster.shards"], &[&retired[..], &others].concat());
+    sells_at(1, &["cluster.replicas", "cluster.shards"], &others);
 }
 
 #[test]
@@ -81,6 +57,8 @@ fn what_cannot_work_is_refused_with_its_reason() {
     let dir = scratch();
     for (settings, why) in [
         (&["cluster.replicas=8"][..], "is not a whole number from 1 to 7"),
+        (&["timing.election_ms=99"], "is not a whole number from 100 to"),
+        (&["limits.requests_max=2"], "is no key"),
         (&["peers=0=h:1,1=h:2,2=h:3", "cluster.pods=2", "cluster.replicas=3"], "`cluster.pods` is 2"),
         (&["peers=0=h:1,1=h:2", "fabric=127.0.0.1:0"], "the other pods cannot find this one"),
         (&["cluster.statefulset="], "is not a name in Kubernetes"),

@@ -1,6 +1,5 @@
 //! `kassa up`: its ports, its files and its logs.
 
-use crate::surface::retired::FIRST_TEMPLATE;
 use crate::surface::shop::{credit, done, keys, sell, status_code, value};
 use kassa_testkit::{
     Up, eventually, field, find_program, heavy_turn, kassa, kill, ports_of_up, run, scratch,
@@ -28,7 +27,7 @@ pub fn start(dir: &Path, config: &str, nginx: u16, more: &[&str]) -> Up {
 }
 
 #[test]
-fn operators_and_links_make_way_and_the_moved_routes_answer() {
+fn operators_and_links_make_way() {
     let port = ports_of_up();
     let _others = [port + 102, port + 201].map(|port| TcpListener::bind(("127.0.0.1", port)).unwrap());
     let dir = scratch();
@@ -40,40 +39,25 @@ fn operators_and_links_make_way_and_the_moved_routes_answer() {
     assert_eq!(field(&done(port + 121, "GET /status"), "pod"), "1");
     done(port + 119, "GET /status");
 
-    for port in [up.shop, port] {
-        done(port, "GET /status");
-        let url = format!("127.0.0.1:{port}");
-        eventually("all is well", || run(kassa().args(["status", "--url", &url])).code == Some(0));
-    }
-    eventually("a pod that is up is not replaced", || status_code(port, "POST /replace/1", "") == 409);
-    assert_eq!(status_code(port, "POST /replace/1", "Origin: http://other.example\r\n"), 403);
-    if up.has_nginx() {
-        assert_eq!(status_code(up.shop, "POST /replace/1", ""), 404);
+    for shops_port in [up.shop, port] {
+        assert_eq!(status_code(shops_port, "GET /status", ""), 404);
+        assert_eq!(status_code(shops_port, "POST /replace/1", ""), 404);
     }
     up.stop();
 }
 
 #[test]
-fn the_files_of_pods_have_no_retired_key_and_the_limits_count() {
-    let (_, sections) = FIRST_TEMPLATE.split_once("[limits]").unwrap();
-    let sections = sections
-        .replace("election_ms = 250", "election_ms = 80")
-        .replace("requests_max = 8192", "requests_max = 1");
+fn the_file_of_a_pod_has_the_shared_settings() {
     let dir = scratch();
-    let up = start(
-        dir.path(),
-        &format!("\u{feff}cluster.shards = 2\r\n[limits]{sections}"),
-        ports_of_up() - 100,
-        &["--pods=1"],
-    );
+    let shared = "\u{feff}cluster.shards = 2\r\nstop_hold_s = 7\r\n";
+    let up = start(dir.path(), shared, ports_of_up() - 100, &["--pods=1"]);
     let written = up.read("pod-0/kassa.toml");
     let names: Vec<String> = keys(&written).into_iter().map(|(key, _)| key).collect();
-    expect_test::expect!["cluster.leaders cluster.pods cluster.shards data fabric http limits.log_bytes_max operator peers pod timing.dial_max_ms timing.election_ms timing.handshake_ms"]
-        .assert_eq(&names.join(" "));
-    assert_eq!(value(&written, "timing.election_ms"), Some(100.into()));
-    assert_eq!(status_code(ports_of_up(), "POST /orders/checkout_many/a,b", ""), 429);
-    up.process.wait_line("`timing.watermark_every_ms`: this key is retired");
-    assert_eq!(up.process.lines_with("this key is retired"), 20);
+    expect_test::expect![
+        "cluster.leaders cluster.pods cluster.shards data fabric http operator peers pod stop_hold_s"
+    ]
+    .assert_eq(&names.join(" "));
+    assert_eq!(value(&written, "stop_hold_s"), Some(7.into()));
     up.stop();
 }
 

@@ -9,7 +9,7 @@ use kassa_books::{cursor, cut};
 use kassa_contract::ledger::{Balance, Chain, Head, LedgerAnswer, LedgerOp};
 use kassa_contract::{money, orders, request, v1};
 use kassa_fabric::hello;
-use kassa_node::{self as node, log, lookup, message};
+use kassa_node::{self as node, locate, log, message};
 use kassa_protocols::{eventual, ids, paxos};
 use kassa_server::operator::{self, report, trace};
 use kassa_shop::{batch, cluster, disks, ledger, order, payment, plan, stock};
@@ -168,8 +168,8 @@ fn of_operators() -> Vec<Type> {
     vec![
         // Operator messages. A report holds all of `/status`.
         json::<operator::Question>("Question"),
-        json::<lookup::Entity>("Entity"),
-        json::<lookup::Located>("Located"),
+        json::<locate::Entity>("Entity"),
+        json::<locate::Located>("Located"),
         json::<report::Report>("Report"),
         json::<trace::Marked>("Marked"),
         example::<operator::Letter>(

@@ -93,8 +93,7 @@ fn the_product_uses_the_laboratory_only_to_start_its_commands() {
     };
     let users: Vec<_> =
         product.flat_map(|folder| files(&folder)).filter(|file| uses_lab(&Source::read(file))).collect();
-    let is_allowed = |file: &Path| file.ends_with("src/cli/mod.rs") || file.ends_with("src/cli/noop.rs");
-    assert!(users.len() == 2 && users.iter().all(|file| is_allowed(file)), "{users:#?}");
+    assert_eq!(users, [root().join("src/cli/mod.rs")]);
 }
 
 /// The product's modules in a crate, by their paths.

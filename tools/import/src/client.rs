@@ -121,16 +121,7 @@ impl Client {
             body: Some(json!({ "rows": rows }).to_string()),
             ..Request::post(path.to_owned(), key)
         };
-        let reply = self.ask(&request).await?;
-        if reply.status == 400
-            && let Some(advice) = advise_on_new_field(&reply)
-        {
-            bail!(
-                "the cluster answered 400: {}\n{advice}, replace it, and run `kassa upgrade`",
-                reply.detail()
-            );
-        }
-        let answer = parse(&reply)?;
+        let answer = parse(&self.ask(&request).await?)?;
         let (done, refused) = (list(&answer["done"])?, list(&answer["refused"])?);
         if done.len() + refused.len() != rows.len() {
             bail!("the cluster answered for {} of {} rows", done.len() + refused.len(), rows.len());
@@ -249,18 +240,6 @@ impl Client {
         let answer = self.repeater.ask(request).await;
         answer
             .map_err(|why| anyhow!("the cluster has taken no request for {} s: {why}", REPEAT_FOR.as_secs()))
-    }
-}
-
-/// If an error response complains about a field of the request that an older release does not know, says what the field needs.
-fn advise_on_new_field(reply: &Reply) -> Option<&'static str> {
-    let problem: Value = serde_json::from_str(&reply.body).unwrap_or_default();
-    match problem["pointer"].as_str()?.rsplit('/').next()? {
-        "prices" | "locations" | "location" | "currency" => {
-            Some("currencies and locations need cluster level 3: if a pod runs release 0.2.0")
-        }
-        "name" => Some("names need cluster level 4: if a pod runs a release before 0.4.0"),
-        _ => None,
     }
 }
 

@@ -15,7 +15,6 @@
 
 pub mod bench;
 pub mod compare;
-mod compat;
 pub mod crowd;
 pub mod http;
 pub mod machine;
@@ -25,6 +24,3 @@ pub mod status;
 pub mod torture;
 pub mod verify;
 pub mod wire;
-
-#[doc(hidden)]
-pub use compat::{children, fault, histories, prepared, trial};

@@ -4,8 +4,6 @@ use crate::http::Target;
 use kassa_client::place;
 use std::path::Path;
 
-#[doc(hidden)]
-pub use crate::compat::{BEING_WRITTEN, remove, write, write_whole};
 pub use place::DATA_DEFAULT;
 
 /// See [`place::shop`].

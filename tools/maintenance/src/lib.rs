@@ -15,7 +15,6 @@
 
 pub mod backup;
 pub mod certificates;
-mod compat;
 pub mod convert;
 pub mod data;
 pub mod export;

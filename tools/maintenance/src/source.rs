@@ -3,7 +3,7 @@
 use crate::backup::temporary::TemporaryCopy;
 use crate::target::Location;
 use kassa_books::cut::Cut;
-use kassa_books::report::{Report, Voids, report_with_voids};
+use kassa_books::report::{Report, Voids, report};
 use kassa_books::spill::Scratch;
 use kassa_books::{Cluster, Result};
 use kassa_client::books::{Remote, failure, temporary_scratch};
@@ -28,11 +28,11 @@ impl Source<'_> {
     ///
     /// # Errors
     /// If the source cannot be read.
-    pub fn report_with_voids(self, times: Range<LedgerTime>) -> anyhow::Result<(Report, Voids)> {
+    pub fn report(self, times: Range<LedgerTime>) -> anyhow::Result<(Report, Voids)> {
         kassa_client::runtime()?.block_on(async {
             let books = self.open(times.start).await?;
             let (report, voids) =
-                report_with_voids(&books, times.clone(), progress::show("summing")).await.map_err(failure)?;
+                report(&books, times.clone(), progress::show("summing")).await.map_err(failure)?;
             if report.trimmed > times.start {
                 say(books.where_trimmed_entries_are());
             }

@@ -1,6 +1,5 @@
 //! Puts the parts of a pod together: which input goes to which part, and in which order the parts run.
 
-pub mod compat;
 pub mod inspect;
 mod start;
 

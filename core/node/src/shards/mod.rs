@@ -6,7 +6,6 @@ pub mod carts;
 mod checkpoints;
 mod clock;
 mod cluster;
-mod compat;
 pub mod export;
 mod inspect;
 pub mod locate;

@@ -56,9 +56,6 @@ pub use ids::{CLOSE_ID, line_id, mint_cart_id, mint_id, parse_cart_id, receipt_i
 pub use set::{CartSet, Line};
 pub use store::{CARTS, CartStore, decode_body, derived, item_of, record_key};
 
-#[doc(hidden)]
-pub use crate::compat::{ORDERS, OrderSet, OrderState, OrderStore, mint_order_id, parse_order_id};
-
 use super::receipt::{Generation, Receipt, ReceiptLine};
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, UserId};

@@ -52,12 +52,7 @@ pub use records::{
     CartPayments, CartRef, KeyAnswer, KeyEntry, User, cart_of_key, cart_payments, is_overwritten,
 };
 
-#[doc(hidden)]
-pub use crate::compat::{
-    BATCHES, OrderPayments, OrderRef, PAYMENT_ORDERS as ORDERS, Payment, Place, order_of_key, order_payments,
-};
-
-use super::batch::{BatchRecord, Load, newest_covering, store_batch};
+use super::batch::{BATCHES, BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};
 use super::delivery::{self, Queues};
 use super::ledger::{

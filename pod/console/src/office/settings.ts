@@ -1,6 +1,5 @@
 // What the pod tells the page: the cluster level, and the addresses of the shop's own pages.
 
-import type { Refused, Unavailable } from "kassa-client";
 import { make } from "../dom";
 import { kassa } from "./api";
 
@@ -20,11 +19,7 @@ export const hasLevel5 = () => settings.level >= 5;
 /** Asks again for each view until the cluster is upgraded. */
 export async function learnSettings() {
   if (hasLevel5()) return;
-  settings = await kassa().request<Settings>("GET", "/office/settings").catch((error: Refused | Unavailable) => {
-    // During a rolling upgrade the request may reach a pod of release 0.3.0, which lacks the route.
-    if (error.status === 404) return settings;
-    throw error;
-  });
+  settings = await kassa().request<Settings>("GET", "/office/settings");
 }
 
 /** A link to the shop's own page for an order or a customer, if there is one. */

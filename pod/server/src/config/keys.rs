@@ -4,7 +4,6 @@ use super::parsers::{
     ALL, OptionalZone, address, boolean, choice, cluster_id, millis, names, number, number_or_all,
     object_name, path, peers, pod, seconds, url, url_template, zone,
 };
-use super::retired::{DIAL_MAX_MS, ELECTION_MS, RetiredLimits};
 use clap::builder::TypedValueParser;
 use clap::{ArgAction, Parser};
 use kassa_fabric::formed::ClusterId;
@@ -13,11 +12,17 @@ use kassa_protocols::members::REPLICAS_MAX;
 use kassa_runtime::stores::SHARDS_MAX;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// The time-out must span at least two heartbeats, or healthy leaders would be deposed.
+const ELECTION_MS: RangeInclusive<u64> = 100..=600_000;
+/// The first pause between attempts to connect is 20 ms, so the longest cannot be less.
+const DIAL_MAX_MS: RangeInclusive<u64> = 20..=600_000;
+
 /// A pod's configuration. clap reads each key as if it were a flag of that name. `--print-config` shows what is written
-/// here, and leaves out the retired keys, which are hidden.
+/// here.
 #[derive(Clone, Debug, Parser)]
 #[command(no_binary_name = true, disable_help_flag = true)]
 pub struct Config {
@@ -177,7 +182,4 @@ pub struct Config {
     /// The time limit for opening a link to another pod, in milliseconds. The handshake takes up to three round trips
     #[arg(long = "timing.handshake_ms", default_value = "2000", value_parser = millis(10..=60_000))]
     pub handshake: Duration,
-
-    #[command(flatten)]
-    pub retired: RetiredLimits,
 }

@@ -1,8 +1,5 @@
 //! Derives the addresses of pods that `peers` does not list. The host names in a Kubernetes StatefulSet differ only in the
 //! pod's number, so the listed addresses show the pattern for all.
-//!
-//! The pattern is inferred instead of configured, because a pod that is rolled back to release 0.1.0 would refuse a new
-//! configuration key.
 
 use super::parsers::PODS_MAX;
 use kassa_protocols::collect::CollectTree;

@@ -4,17 +4,17 @@ use super::{Config, Setting, Settings, toml_value, wrong};
 use clap::{Arg, CommandFactory};
 use std::fmt::Write as _;
 
-/// Every current key with its default and meaning, as a file to start from.
+/// Every key with its default and meaning, as a file to start from.
 #[must_use]
 pub fn print() -> String {
     let header = "# Every key of a pod's configuration, with its default. Any can also be set in the\n\
                   # environment (KASSA_CLUSTER_SHARDS) or by a flag (--set cluster.shards=24).\n";
     by_section(header, |key, path, name| {
-        let help = key.get_help().filter(|_| !key.is_hide_set())?;
+        let help = key.get_help().expect("each key has a description");
         // Parse the invalid value "? ?" on purpose, because the parser's error describes the valid values.
         let allowed = wrong(&Setting::new("", path, "? ?")).unwrap_or_default().replace("is not ", "");
         let line = default(key).map_or_else(|| unset(key, name), |text| assignment(name, &text));
-        Some(format!("# {help}\n# {allowed}\n{line}"))
+        format!("# {help}\n# {allowed}\n{line}")
     })
 }
 
@@ -30,9 +30,9 @@ pub fn print_in_effect(settings: &Settings, config: Option<&Config>) -> String {
             (Some(_), None) => given,
             (None, _) => given.or_else(|| default(key)),
         };
-        let Some(text) = text else { return (!key.is_hide_set()).then(|| unset(key, name)) };
+        let Some(text) = text else { return unset(key, name) };
         let place = setting.map_or("default", |setting| setting.place());
-        Some(format!("{}   # {}", assignment(name, &text), place.replace(char::is_control, "?")))
+        format!("{}   # {}", assignment(name, &text), place.replace(char::is_control, "?"))
     })
 }
 
@@ -50,13 +50,13 @@ const DERIVED: [(&str, Derive); 6] = [
 
 /// Groups the keys by TOML section. `entry` formats one key, given its definition, its full name, and its name within the
 /// section.
-fn by_section(header: &str, entry: impl Fn(&Arg, &str, &str) -> Option<String>) -> String {
+fn by_section(header: &str, entry: impl Fn(&Arg, &str, &str) -> String) -> String {
     let command = Config::command();
     let mut sections: Vec<(&str, String)> = vec![("", header.to_owned())];
     for key in command.get_arguments() {
         let path = key.get_long().unwrap_or_default();
         let (section, name) = path.split_once('.').unwrap_or(("", path));
-        let Some(entry) = entry(key, path, name) else { continue };
+        let entry = entry(key, path, name);
         let at = sections.iter().position(|(known, _)| *known == section).unwrap_or_else(|| {
             sections.push((section, format!("\n[{section}]\n")));
             sections.len() - 1

@@ -12,7 +12,7 @@ use kassa_api::key::hash_id;
 use kassa_api::trace_sampler::SampledRequest;
 use kassa_contract::level::Level;
 use kassa_node::Node;
-use kassa_node::lookup::{Entity, Located};
+use kassa_node::locate::{Entity, Located};
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::Time;

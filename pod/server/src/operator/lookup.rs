@@ -17,7 +17,7 @@ use kassa_contract::orders::{Locator, Order, OrderName, Ref, Refund, Shipment};
 use kassa_contract::request::{Answer, ItemId, Op, OrderId, Outcome, Refusal, Request, UserId};
 use kassa_contract::v1::{V1Answer, V1Op};
 use kassa_node::Reply;
-use kassa_node::lookup::{Entity, Located};
+use kassa_node::locate::{Entity, Located};
 use kassa_protocols::ids::{Module, OpId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

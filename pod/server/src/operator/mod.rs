@@ -23,7 +23,6 @@ mod guard;
 mod ledger;
 mod lookup;
 mod metrics;
-pub mod moved;
 mod otlp;
 mod overview;
 pub mod page;

@@ -2,7 +2,7 @@
 
 use kassa_books::shapes;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::level::{Build, Level};
+use kassa_contract::level::Level;
 use kassa_contract::status::{LinkStatus, Status};
 use kassa_node::counts::Histogram;
 use kassa_protocols::collect::CollectTree;
@@ -43,7 +43,7 @@ pub struct Report {
     #[serde(default)]
     pub is_blocking: bool,
     pub sales: BTreeMap<u64, Sales>,
-    /// How to reach this pod's operators' port. Pods of release 0.1.0 do not send this field.
+    /// How to reach this pod's operators' port.
     #[serde(default)]
     pub contact: Option<Contact>,
 }
@@ -88,20 +88,10 @@ pub struct Sales {
 
 /// Keeps one report for each pod, in order of pod number. The input may have several reports of one pod, each forwarded by a
 /// different pod.
-///
-/// A pod of release 0.1.0 drops unknown fields, such as `build` and `contact`, from the reports that it forwards. Every pod
-/// then seems to run 0.1.0. So the version is restored from the report's settings, and a report that still has `contact` is
-/// preferred.
 pub fn merge(reports: impl IntoIterator<Item = Report>) -> Vec<Report> {
     let mut by_pod: BTreeMap<u8, Report> = BTreeMap::new();
-    for mut report in reports {
-        if let Some(version) = report.settings.get(VERSION).filter(|it| **it != report.status.build.version) {
-            report.status.build =
-                Build { version: version.clone(), commit: "unknown".to_owned(), ..Build::default() };
-        }
-        if by_pod.get(&report.status.pod).is_none_or(|known| known.contact.is_none()) {
-            by_pod.insert(report.status.pod, report);
-        }
+    for report in reports {
+        by_pod.entry(report.status.pod).or_insert(report);
     }
     by_pod.into_values().collect()
 }
@@ -152,23 +142,4 @@ pub fn silent(statuses: &[&Status]) -> BTreeSet<u8> {
 #[must_use]
 pub fn is_heard(statuses: &[&Status], pod: u8) -> bool {
     statuses.iter().any(|status| status.hears(pod))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_pod_of_the_first_release_does_not_make_others_look_old() {
-        let stripped =
-            Report { settings: [(VERSION.to_owned(), "0.2.0".to_owned())].into(), ..Report::default() };
-        let mut whole =
-            Report { contact: Some(Contact { address: String::new(), process: 1 }), ..stripped.clone() };
-        whole.status.build =
-            Build { version: "0.2.0".to_owned(), commit: "abc".to_owned(), ..Build::default() };
-        let build =
-            |reports: &[Report]| crate::operator::builds::name(&merge(reports.to_vec())[0].status.build);
-        assert_eq!(build(std::slice::from_ref(&stripped)), "0.2.0 (unknown)");
-        assert_eq!(build(&[stripped.clone(), whole, stripped]), "0.2.0 (abc)");
-    }
 }

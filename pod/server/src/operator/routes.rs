@@ -121,7 +121,7 @@ fn code_of<T>(result: &Result<T, Problem>) -> &'static str {
     result.as_ref().map_or_else(|problem| problem.code.word(), |_| "done")
 }
 
-pub(super) fn status(handle: &Handle) -> Result<Response, Problem> {
+fn status(handle: &Handle) -> Result<Response, Problem> {
     Ok(Json(&figures(handle)?.status).into_response())
 }
 
@@ -223,10 +223,7 @@ async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result
 }
 
 /// Declares a pod's disk lost, so that the pod's new, empty disk is refilled.
-pub(super) async fn replace(
-    State(handle): State<Handle>,
-    Path(pod): Path<String>,
-) -> Result<Response, Problem> {
+async fn replace(State(handle): State<Handle>, Path(pod): Path<String>) -> Result<Response, Problem> {
     let number = pod_of(&pod)?;
     require_started(&handle)?;
     let answer = match replace_once_surveyed(&handle, PodId(number)).await {

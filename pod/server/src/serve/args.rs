@@ -16,7 +16,7 @@ Example:
   kassa serve --config pod.toml --set http=127.0.0.1:9000
 
 Later ones win: the file, the environment (KASSA_HTTP, KASSA_TIMING_ELECTION_MS), flags.
-Logs go to stderr; KASSA_LOG=info,kassa::fabric=debug chooses what. Ctrl-C or TERM stops it: others\ntake over what it leads, and it finishes what it was asked.")]
+Logs go to stderr; KASSA_LOG=info,kassa_fabric=debug chooses what. Ctrl-C or TERM stops it: others\ntake over what it leads, and it finishes what it was asked.")]
 pub struct ServeArgs {
     /// The configuration file
     #[arg(long, env = "KASSA_CONFIG")]
@@ -54,14 +54,6 @@ pub struct ServeArgs {
     /// Inject the faults given on standard input, for `kassa torture` and the console of `kassa up`
     #[arg(long, hide = true)]
     pub(super) faults_from_stdin: bool,
-}
-
-impl ServeArgs {
-    /// Whether this pod was started by `kassa up`, or by another command that runs a local cluster. Only those commands pass both
-    /// `--with-parent` and `--faults-from-stdin`.
-    pub(super) const fn is_run_by_up(&self) -> bool {
-        self.with_parent.is_some() && self.faults_from_stdin
-    }
 }
 
 /// Validates and formats the settings. Files that the settings name are not opened, since the configuration may be meant for
@@ -105,7 +97,5 @@ pub(super) fn read_settings(args: &ServeArgs, warn: impl Fn(&str)) -> anyhow::Re
             .ok_or_else(|| fail::usage(format!("--set {set}: write it as KEY=VALUE, such as pod=0")))?;
         settings.push(Setting::new(format!("--set {key}"), key, text));
     }
-    let settings = Settings::check(settings)?;
-    settings.warnings().for_each(|warning| warn(warning));
-    Ok(settings)
+    Ok(Settings::check(settings)?)
 }

@@ -59,10 +59,9 @@ impl OpenDirectory {
             ))
             .into());
         }
-        let stall_max = config.retired.commit_stall.unwrap_or(COMMIT_STALL);
         let opening = |error: OpenError| advice::of_store(config, &error);
         let stores =
-            Stores::inspect(data, config.pod, identity.formed.is_some(), stall_max).map_err(opening)?;
+            Stores::inspect(data, config.pod, identity.formed.is_some(), COMMIT_STALL).map_err(opening)?;
         let records = stores.log.records();
         for (position, record) in records {
             Logged::check_version(*position, record)

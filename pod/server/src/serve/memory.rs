@@ -107,23 +107,8 @@ pub fn limits(config: &Config) -> Result<Limits, Failure> {
 impl Limits {
     /// The limits before they are fitted to memory.
     pub fn configured(config: &Config) -> Self {
-        let (retired, api, node) =
-            (&config.retired, kassa_api::Limits::default(), kassa_node::config::Limits::default());
-        let api = kassa_api::Limits {
-            connections_max: retired.connections_max.unwrap_or(api.connections_max),
-            requests_in_flight_max: retired.requests_max.unwrap_or(api.requests_in_flight_max),
-            served_max: retired.served_max.unwrap_or(api.served_max),
-            queue_wait: retired.queue_wait.unwrap_or(api.queue_wait),
-            idle_wait: retired.idle_wait.unwrap_or(api.idle_wait),
-            drain_wait: retired.drain_wait.unwrap_or(api.drain_wait),
-            ..api
-        };
-        let node = kassa_node::config::Limits {
-            requests_max: retired.requests_max.unwrap_or(node.requests_max),
-            log_bytes_max: config.log_bytes_max,
-            ..node
-        };
-        Self { api, node, links: kassa_fabric::Room::USUAL }
+        let node = kassa_node::config::Limits { log_bytes_max: config.log_bytes_max, ..Default::default() };
+        Self { api: kassa_api::Limits::default(), node, links: kassa_fabric::Room::USUAL }
     }
 
     fn parts(&mut self, size: Size) -> [Part<'_>; 10] {

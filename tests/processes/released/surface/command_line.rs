@@ -30,13 +30,8 @@ fn commands_take_their_released_flags() {
         Some(usage) => requires_no_more(usage).err(),
         None => help_after(line).err(),
     };
-    // Releases share most lines, and each try starts processes.
-    let mut tried = BTreeSet::new();
     assert_kept("surface/commands.txt", |text| {
-        text.lines()
-            .filter(|line| tried.insert((*line).to_owned()))
-            .filter_map(|line| Some(format!("{line}: {}", problem(line)?)))
-            .collect()
+        text.lines().filter_map(|line| Some(format!("{line}: {}", problem(line)?))).collect()
     });
 }
 
@@ -100,9 +95,5 @@ fn keys_take_their_released_values() {
         let check = if keys.insert(key.to_owned()) || is_long_run() { takes } else { by_flag };
         Some(format!("{line}: {}", check(key, value).err()?))
     };
-    // Releases share most lines, and each try starts processes.
-    let mut tried = BTreeSet::new();
-    assert_kept("surface/keys.txt", |text| {
-        text.lines().filter(|line| tried.insert((*line).to_owned())).filter_map(&mut problem).collect()
-    });
+    assert_kept("surface/keys.txt", |text| text.lines().filter_map(&mut problem).collect());
 }

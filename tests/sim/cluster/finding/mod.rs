@@ -54,7 +54,7 @@ pub async fn check_under_faults(port: &Port, known: Vec<Order>) -> Result<(), St
 
 /// Waits until the shards have indexed the orders from before the upgrade.
 pub async fn await_backfill(port: &Port) {
-    while search::orders(port, &OrderFilter::default(), None, 1).await.is_ok_and(|page| page.truncated) {
+    while search::find_orders(port, &OrderSearch::default(), None, 1).await.is_ok_and(|page| page.truncated) {
         port.pause().await;
     }
 }

@@ -103,7 +103,7 @@ impl Till {
         self.look(|payments, view| {
             let credit = payments.user(view, &"user".into()).expect("created").credit;
             let receipts = (0..ORDERS).map(|order| {
-                let paid = payments.order(view, &order_ref(order)).expect("never overwritten").payments;
+                let paid = payments.payments_of(view, &order_ref(order)).expect("never overwritten").payments;
                 paid.into_iter().filter_map(|payment| payment.receipt).collect()
             });
             (credit, receipts.collect())

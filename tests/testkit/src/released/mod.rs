@@ -40,7 +40,7 @@ pub fn assert_kept(ending: &str, mut broken: impl FnMut(&str) -> Vec<String>) {
         let text = read(&file.path);
         assert!(!text.is_empty(), "{} is empty", file.name);
         let is_corrected = |what: &String| {
-            CORRECTED.iter().any(|(name, beginning)| file.name.ends_with(name) && what.starts_with(beginning))
+            CORRECTED.iter().any(|(name, beginning)| file.name.contains(name) && what.starts_with(beginning))
         };
         for what in broken(&text).iter().filter(|what| !is_corrected(what)) {
             report += &format!("\n{}: {what}", file.name);

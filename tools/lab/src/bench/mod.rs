@@ -7,7 +7,7 @@
 //! # Layout
 //! The [`load`] says what is done. A [`shop`] is loaded, the [`engine`] has [`client`]s buy from it, in a closed loop or
 //! at a [`pace`], choosing by [`chance`]. They check out carts, or make [`purchases`] of `/v1`, and may [`merge`] their checkouts. The [`tally`] counts, and the shop's books are read back. What came of it is the
-//! [`report`], also as `json`, as a [`page`] and as [`hgrm`]; a [`comparison`] sets the samples of two runs beside each other.
+//! [`report`], also as a [`page`] and as [`hgrm`]; a [`comparison`] sets the samples of two runs beside each other.
 //! `compare` does all of that with clusters of its own.
 
 mod chance;
@@ -16,10 +16,8 @@ pub mod comparison;
 pub mod cost;
 pub mod engine;
 mod hgrm;
-mod json;
 pub mod load;
 mod merge;
-pub mod noop;
 mod pace;
 pub mod page;
 mod purchases;
@@ -105,25 +103,16 @@ pub struct BenchArgs {
     /// For programs. Without --url it has the cost of a checkout: CPU by pod and thread, messages, syncs, lookups
     #[arg(long)]
     pub json: bool,
-    /// Retired: measure handlers that do nothing too
-    #[arg(long, hide = true)]
-    pub noop: bool,
 }
 
 /// Loads, measures, reads back and reports.
 ///
 /// # Errors
 /// Wrong use, or where the cluster cannot be loaded or read.
-pub fn run(args: &BenchArgs, start_noop: noop::Start) -> anyhow::Result<Exit> {
-    if args.noop {
-        say(
-            "--noop is retired, but still works; `--mix read` measures the cheapest requests of a real cluster",
-        );
-    }
+pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
     let targets = place::shop(&args.url, args.data.as_deref())?;
     let mut load = Load { ends_on_term: true, ..args.load.clone() };
-    let is_hot = args.hot || load.skew.is_infinite();
-    if is_hot {
+    if args.hot || load.skew.is_infinite() {
         (load.items, load.skew) = (1, 0.0);
     }
     // Whatever can be found wrong before the load is.
@@ -158,10 +147,6 @@ pub fn run(args: &BenchArgs, start_noop: noop::Start) -> anyhow::Result<Exit> {
     let hdr = args.hdr.as_deref().map(|path| create("--hdr", path)).transpose()?;
     let runtime = kassa_client::runtime()?;
     let mut report = runtime.block_on(measure(&targets, &meter(args), &load, args.overwrite))?;
-    if args.noop {
-        report.noop =
-            Some(runtime.block_on(noop::measure(&start_noop()?, &load, report.committed_per_second))?);
-    }
     if let (Some(path), Some(before)) = (&args.compare, &before) {
         report.compare(path.display().to_string(), before);
     }
@@ -171,7 +156,7 @@ pub fn run(args: &BenchArgs, start_noop: noop::Start) -> anyhow::Result<Exit> {
     if let Some(mut file) = hdr {
         file.write_all(report.hgrm.as_bytes()).context("cannot write the percentiles")?;
     }
-    print::line(&if args.json { json::write(&report, is_hot)? } else { report.text() });
+    print::line(&if args.json { serde_json::to_string_pretty(&report)? } else { report.text() });
     let good = report.is_good() && !(args.fail_if_slower && report.is_slower());
     Ok(if good { Exit::Done } else { Exit::Wrong })
 }
@@ -243,7 +228,7 @@ fn earlier(path: &Path) -> Result<Report, Failure> {
         fail::usage(format!("--compare {path}: {why}; it takes what `kassa bench --json` printed"))
     };
     let text = std::fs::read_to_string(path).map_err(|error| bad(&error))?;
-    json::read(&text).map_err(|error| bad(&error))
+    serde_json::from_str(&text).map_err(|error| bad(&error))
 }
 
 fn create(flag: &str, path: &Path) -> Result<File, Failure> {

@@ -5,7 +5,6 @@ use super::cost::Cost;
 use super::engine::NEVER_SENT;
 use super::hgrm;
 use super::load::Load;
-use super::noop::Noop;
 use super::shop::{Books, Shop};
 use super::tally::{Offered, Sample, Tally};
 use crate::http::Target;
@@ -49,8 +48,6 @@ pub struct Report {
     pub cost: Option<Cost>,
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub open_loop: Option<OpenLoop>,
-    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
-    pub noop: Option<Noop>,
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Comparison>,
     pub machine: Machine,
@@ -129,7 +126,7 @@ impl Report {
         Self {
             command: kassa_contract::shell::line(std::env::args_os()),
             urls: shop.targets.iter().map(Target::url).collect(),
-            load: load.clone(),
+            load: load.explicit(),
             seconds,
             committed: tally.committed,
             committed_per_second: per_second(tally.committed),
@@ -148,7 +145,6 @@ impl Report {
                 rate_reached: tally.offered.never_sent * UNSENT_ONE_IN <= tally.offered.due,
                 offered: tally.offered,
             }),
-            noop: None,
             comparison: None,
             machine: Machine::this(),
             distribution: steps.collect(),
@@ -246,13 +242,6 @@ impl Report {
             row("cost", cost.line());
         }
         row("longest silence", format!("{:.0} ms", self.longest_silence_ms));
-        if let Some(Noop { behind_nginx, requests_per_second, ratio }) = self.noop {
-            let how = if behind_nginx { "behind nginx" } else { "without nginx" };
-            row(
-                "doing nothing",
-                format!("{requests_per_second:.0} a second {how}: checkouts are {ratio:.2} of it"),
-            );
-        }
         row("books", self.books.to_string());
         if self.orders_ran_out {
             row(

@@ -53,10 +53,7 @@ pub struct Books {
     pub paid_but_untold: u64,
     /// Units sold, and as much credit spent, since each costs 1.
     pub told: i64,
-    /// Both equal `told`, but holds take no credit.
-    #[serde(default)]
-    pub units_told: i64,
-    #[serde(default)]
+    /// Equals `told`, except for holds, which take no credit.
     pub credit_told: i64,
     pub units_gone: i64,
     pub credit_gone: i64,
@@ -250,15 +247,7 @@ impl Shop {
             let credit_gone = self.gone(&self.users, users).await?;
             let agree = told == units_gone && credit_told == credit_gone;
             if agree || began.elapsed() > patience {
-                return Ok(Books {
-                    agree,
-                    paid_but_untold,
-                    told,
-                    units_told: told,
-                    credit_told,
-                    units_gone,
-                    credit_gone,
-                });
+                return Ok(Books { agree, paid_but_untold, told, credit_told, units_gone, credit_gone });
             }
             tokio::time::sleep(SETTLE_POLL).await;
         }

@@ -128,8 +128,6 @@ pub struct Recovery {
     pub answers_per_second_before: u64,
     pub answers_per_second_after: u64,
     pub throughput_back_after_s: Option<usize>,
-    /// The same, in the first release's unit.
-    pub throughput_back_after_ms: Option<usize>,
     pub no_data_moves_after_ms: Option<u64>,
     pub requests_end_after_ms: Option<u64>,
     pub nothing_in_flight_after_ms: Option<u64>,
@@ -244,22 +242,7 @@ impl Report {
     /// # Errors
     /// None in practice: all of it has a JSON form.
     pub fn json(&self) -> anyhow::Result<String> {
-        /// With the names that the first release had for parts of the tally.
-        #[derive(Serialize)]
-        struct Printed<'a> {
-            #[serde(flatten)]
-            report: &'a Report,
-            errors_while_at_most_one_pod_was_ill: usize,
-            bin_ms: u64,
-            told_and_failed_per_bin: &'a [[u64; 2]],
-        }
-        let printed = Printed {
-            report: self,
-            errors_while_at_most_one_pod_was_ill: self.tally.unexcused.len(),
-            bin_ms: SECOND_US / 1_000,
-            told_and_failed_per_bin: &self.tally.told_and_failed_per_second,
-        };
-        serde_json::to_string_pretty(&printed).context("cannot write the report as JSON")
+        serde_json::to_string_pretty(self).context("cannot write the report as JSON")
     }
 }
 

@@ -320,7 +320,6 @@ impl Run<'_> {
             after.answers_per_second_after = tally.rate(healed_us, self.load.now_us());
             let wanted = after.answers_per_second_before * BACK.0 / BACK.1;
             after.throughput_back_after_s = tally.back_after_s(healed_us, wanted);
-            after.throughput_back_after_ms = after.throughput_back_after_s.map(|seconds| seconds * 1_000);
         }
         if after.throughput_back_after_s.is_none() {
             let (now, before) = (after.answers_per_second_after, after.answers_per_second_before);

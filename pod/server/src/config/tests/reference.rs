@@ -21,6 +21,6 @@ fn row(key: &Arg) -> String {
 
 #[test]
 fn the_manual_lists_every_key() {
-    let rows: String = Config::command().get_arguments().filter(|key| !key.is_hide_set()).map(row).collect();
+    let rows: String = Config::command().get_arguments().map(row).collect();
     crate::manual::assert_table(HEADER, &rows);
 }

@@ -1,8 +1,8 @@
 //! The `kassa` command.
 
 use kassa::cli;
-use kassa_contract::exit::{fail_stop, say};
-use kassa_contract::fail;
+use kassa_terminal::exit::{fail_stop, say};
+use kassa_terminal::fail;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {

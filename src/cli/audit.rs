@@ -5,10 +5,10 @@ use super::period::PeriodArgs;
 use super::time;
 use clap::Args;
 use kassa_client::operate::Cluster;
-use kassa_contract::fail::Exit;
-use kassa_contract::print;
 use kassa_maintenance::live::LiveBooks;
 use kassa_maintenance::target::Location;
+use kassa_terminal::fail::Exit;
+use kassa_terminal::print;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\

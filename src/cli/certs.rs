@@ -4,10 +4,10 @@
 //! The files have the names that Kubernetes and cert-manager use.
 
 use clap::{Args, Subcommand};
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
 use kassa_maintenance::certificates;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use std::path::{Path, PathBuf};
 
 const CA_DAYS: u16 = 3_650;

@@ -2,9 +2,6 @@
 
 use clap::Args;
 use comfy_table::{Table, presets};
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
 use kassa_fabric::formed::ClusterId;
 use kassa_fabric::identity::Identity;
 use kassa_maintenance::data::stopped::StoppedPod;
@@ -16,6 +13,9 @@ use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
 use kassa_runtime::stores::{JOURNAL, NAMES, number};
 use kassa_server::release::{self, OtherRelease};
 use kassa_storage::{Log, Report};
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -2,8 +2,8 @@
 
 use clap::Args;
 use kassa_client::operate::{self, Cluster};
-use kassa_contract::fail::Exit;
-use kassa_contract::print;
+use kassa_terminal::fail::Exit;
+use kassa_terminal::print;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\

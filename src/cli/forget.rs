@@ -6,11 +6,11 @@
 use anyhow::Context;
 use clap::Args;
 use kassa_client::operate::{self, Cluster};
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
 use kassa_contract::request::NotForgotten;
 use kassa_contract::status::Status;
 use kassa_protocols::ids::PodId;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 
 const KEEP_DISK: &str = "start the pod again if possible, and keep its disk";
 

@@ -3,8 +3,8 @@
 use clap::Args;
 use kassa_client::http::Broken;
 use kassa_client::{Target, Token};
-use kassa_contract::fail::Exit;
-use kassa_contract::print;
+use kassa_terminal::fail::Exit;
+use kassa_terminal::print;
 use std::time::Duration;
 
 /// A pod that does not answer within this time counts as unhealthy.

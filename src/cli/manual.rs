@@ -3,8 +3,8 @@
 use anyhow::Context;
 use clap::{Args, Command};
 use clap_complete::Shell;
-use kassa_contract::fail::Exit;
-use kassa_contract::print;
+use kassa_terminal::fail::Exit;
+use kassa_terminal::print;
 use std::path::PathBuf;
 
 #[derive(Args, Clone, Debug)]

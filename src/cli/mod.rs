@@ -31,14 +31,14 @@ mod upgrade;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use kassa_client::Token;
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
 use kassa_import as import;
 use kassa_lab::{bench, compare, http, torture, verify};
 use kassa_maintenance::{convert, data};
 use kassa_server::serve;
 use kassa_supervisor::parent;
 use kassa_supervisor::prepared::{Preparing, Wanted};
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use std::sync::LazyLock;
 
 static VERSION: LazyLock<String> = LazyLock::new(|| crate::version::build().to_string());

@@ -6,8 +6,8 @@ use anyhow::Context;
 use clap::{Args, ValueEnum};
 use kassa_client::place::DATA_DEFAULT;
 use kassa_contract::text::escape_lines;
-use kassa_contract::{fail, print, shell};
 use kassa_maintenance::data::layout;
+use kassa_terminal::{fail, print, shell};
 
 /// The default number of pods for Docker Compose.
 const CONTAINERS: u16 = 6;

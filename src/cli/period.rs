@@ -4,7 +4,7 @@ use super::time;
 use clap::Args;
 use kassa_books::period::Period;
 use kassa_books::shapes;
-use kassa_contract::fail::{self, Failure};
+use kassa_terminal::fail::{self, Failure};
 
 #[derive(Args, Clone, Debug)]
 pub struct PeriodArgs {

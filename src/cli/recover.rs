@@ -5,16 +5,16 @@ use clap::Args;
 use comfy_table::{Table, presets};
 use kassa_books::recovery::{Repairs, Uncovered};
 use kassa_books::shapes;
-use kassa_contract::fail::Exit;
 use kassa_contract::items::split_account;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderName, UnitsByAccount};
-use kassa_contract::print;
 use kassa_contract::request::ItemId;
 use kassa_contract::text::quote;
 use kassa_maintenance::data;
 use kassa_maintenance::recover::{self, Summary, TruncatedLog};
 use kassa_protocols::ids::{Module, PodId};
+use kassa_terminal::fail::Exit;
+use kassa_terminal::print;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 

@@ -8,11 +8,11 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use kassa_client::http::Target;
 use kassa_client::operate::{self, Cluster, LOOK_EVERY};
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
 use kassa_contract::request::NotReplaced;
 use kassa_contract::status::{Refill, Status};
 use kassa_protocols::ids::PodId;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 

@@ -7,12 +7,12 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use kassa_client::Target;
 use kassa_client::operate::{self, Cluster, LOOK_EVERY};
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
 use kassa_contract::status::{PlanStatus, Status};
 use kassa_server::loss;
 use kassa_server::operator::report::Report;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use std::time::{Duration, Instant};
 
 /// How often a line of progress is printed, if there is no terminal for a progress bar.

@@ -5,9 +5,9 @@ use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, ZonedDateTime};
 use kassa_books::shapes::{self, ledger_time};
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Failure};
 use kassa_contract::ledger::LedgerTime;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Failure};
 
 /// Parses the time that was given for `flag`, and prints how it was understood. The default time zone is this
 /// machine's.

@@ -3,12 +3,12 @@
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use kassa_api::access::{EXTENSIONS, Grant, Grants, Right};
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
 use kassa_contract::text::escape;
 use kassa_storage::durable;
 use kassa_supervisor::files::write_whole;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use std::path::{Path, PathBuf};
 
 #[derive(Args, Clone, Debug)]

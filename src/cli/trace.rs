@@ -3,10 +3,10 @@
 use clap::Args;
 use kassa_api::trace_sampler::SampledRequest;
 use kassa_client::operate::{self, Cluster};
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
 use kassa_runtime::clock::wall_us;
 use kassa_server::operator::trace::Trace;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 

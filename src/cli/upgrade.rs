@@ -5,12 +5,12 @@ use anyhow::Context;
 use clap::Args;
 use kassa_client::Target;
 use kassa_client::operate::{self, Cluster};
-use kassa_contract::fail::{self, Exit};
 use kassa_contract::level::Level;
-use kassa_contract::print;
 use kassa_contract::status::Status;
 use kassa_server::operator::report::Report;
 use kassa_server::operator::upgrade::Survey;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use std::path::Path;
 
 #[derive(Args, Clone, Debug)]
@@ -74,7 +74,7 @@ async fn reports(pods: &[Target]) -> anyhow::Result<Vec<Report>> {
 /// A hint for `kassa up` to print, if the cluster in `data` can be upgraded to a higher level.
 pub async fn hint(pods: &[Target], data: &Path) -> Option<String> {
     let level = operate::planner(pods).await.ok()??.level;
-    let (highest, data) = (Level::HIGHEST, kassa_contract::shell::path(data));
+    let (highest, data) = (Level::HIGHEST, kassa_terminal::shell::path(data));
     (level < highest).then(|| {
         format!(
             "The cluster is at level {level}, and level {highest} is available: `kassa upgrade --data {data}` raises it. \

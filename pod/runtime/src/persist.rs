@@ -220,7 +220,7 @@ impl Writer {
     /// Waits for the log records and the tables that are being written.
     pub fn close(mut self) {
         if let Err(error) = self.wait_for_log().and_then(|()| self.wait()) {
-            kassa_contract::exit::fail_stop(&error.to_string());
+            kassa_terminal::exit::fail_stop(&error.to_string());
         }
         self.log.close();
         drop(self.begin);

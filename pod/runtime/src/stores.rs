@@ -1,11 +1,11 @@
 //! Opens the pod's log and the tables of its modules, and maps each shard to its store.
 
 use bytes::Bytes;
-use kassa_contract::exit::fail_stop;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::tables::{Change, Disk, Scanned, overlay};
 pub use kassa_storage::lacks_room;
 use kassa_storage::{Inspected, InspectedLog, Log, OpenError, Options, PrivateCopy, Store};
+use kassa_terminal::exit::fail_stop;
 use parking_lot::RwLock;
 use rustix::process::{Resource, getrlimit};
 use std::path::{Path, PathBuf};

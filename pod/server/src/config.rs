@@ -14,9 +14,9 @@ pub use print::{print, print_in_effect};
 
 use clap::{CommandFactory, Parser};
 use kassa_api::access::has_token;
-use kassa_contract::fail::{Failure, usage};
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
+use kassa_terminal::fail::{Failure, usage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 

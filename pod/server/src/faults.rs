@@ -2,11 +2,11 @@
 
 use crate::config::Config;
 use anyhow::Context;
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit};
 use kassa_protocols::ids::PodId;
 use kassa_runtime::faults::Faults;
 use kassa_supervisor::fault::PodFault;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Exit};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tracing::info;

@@ -54,11 +54,11 @@ fn how_to_convert(pod: &Path) -> String {
     match pod.parent().filter(|data| data.join(LAYOUT).is_file()) {
         Some(data) => {
             let data =
-                kassa_contract::shell::path(if data.as_os_str().is_empty() { Path::new(".") } else { data });
+                kassa_terminal::shell::path(if data.as_os_str().is_empty() { Path::new(".") } else { data });
             format!("stop all pods, and run `kassa up --data {data}` or `kassa convert {data} --into NEW`")
         }
         None => {
-            let pod = kassa_contract::shell::path(pod);
+            let pod = kassa_terminal::shell::path(pod);
             format!("stop all pods, and run `kassa convert {pod} OTHER-PODS… --into NEW`")
         }
     }

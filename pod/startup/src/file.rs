@@ -1,7 +1,7 @@
 //! Reads settings from a TOML file, and converts a setting's value back to TOML.
 
 use crate::setting::Setting;
-use kassa_contract::fail::{Failure, usage};
+use kassa_terminal::fail::{Failure, usage};
 use std::path::Path;
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};

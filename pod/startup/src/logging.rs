@@ -4,7 +4,7 @@
 //! path too: `kassa::fabric=debug` means `kassa_fabric=debug`.
 
 use clap::ValueEnum;
-use kassa_contract::fail;
+use kassa_terminal::fail;
 use std::io::IsTerminal;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;

@@ -1,6 +1,6 @@
 //! One setting, with its source for error messages.
 
-use kassa_contract::fail::{Failure, usage};
+use kassa_terminal::fail::{Failure, usage};
 
 /// A key and its unparsed value.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@
 
 use crate::files::write_whole;
 use anyhow::Context;
-use kassa_contract::exit::{BROKEN, say};
+use kassa_terminal::exit::{BROKEN, say};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::fmt::Display;
 use std::os::unix::process::ExitStatusExt;

@@ -6,9 +6,9 @@ pub mod trim;
 use clap::Args;
 use kassa_books::backup::retention::{Keep, Policy};
 use kassa_client::operate::Cluster;
-use kassa_contract::fail::Exit;
 use kassa_maintenance::backup;
 use kassa_maintenance::target::Location;
+use kassa_terminal::fail::Exit;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\

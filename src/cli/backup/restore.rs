@@ -4,13 +4,14 @@ use crate::cli::books::verdict;
 use crate::cli::time;
 use clap::Args;
 use kassa_books::shapes;
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::{print, text};
+use kassa_contract::text;
 use kassa_maintenance::backup::restore::{self, Options, Summary};
 use kassa_maintenance::data::{RESTORED, workspace};
 use kassa_maintenance::target::Location;
 use kassa_runtime::stores::SHARDS_MAX;
 use kassa_server::config::Config;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use std::path::PathBuf;
 
 #[derive(Args, Clone, Debug)]
@@ -78,7 +79,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<Exit> {
         Some(pod) => format!("start pod {pod} with these settings:\n{}", restore::settings(config)),
         None => format!(
             "`kassa up --data {}`, or start each pod on its directory, with the settings in {}",
-            kassa_contract::shell::path(into),
+            kassa_terminal::shell::path(into),
             into.join(RESTORED).display()
         ),
     };

@@ -8,12 +8,12 @@ use kassa_books::period::Period;
 use kassa_books::shapes;
 use kassa_books::trim::Preview;
 use kassa_client::operate::Cluster;
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit, Failure};
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::print;
 use kassa_maintenance::live::LiveBooks;
 use kassa_maintenance::target::Location;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Exit, Failure};
+use kassa_terminal::print;
 use std::time::Duration;
 
 #[derive(Args, Clone, Debug)]

@@ -3,8 +3,8 @@
 use super::source::SourceArgs;
 use crate::cli::period::PeriodArgs;
 use clap::Args;
-use kassa_contract::fail::Exit;
 use kassa_maintenance::export::{self, Format, Table};
+use kassa_terminal::fail::Exit;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\

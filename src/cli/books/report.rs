@@ -7,10 +7,10 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use kassa_books::report::{Report, Sums, VoidedRefunds, Voids};
 use kassa_books::shapes::{ledger_time, time};
-use kassa_contract::fail::{self, Exit};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
-use kassa_contract::print;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use serde_json::{Value, json};
 use std::ops::Range;
 

@@ -8,9 +8,9 @@ use futures_util::future::join_all;
 use kassa_client::Target;
 use kassa_client::operate;
 use kassa_client::status::{self, NoStatus};
-use kassa_contract::fail::{self, Failure};
 use kassa_contract::status::Status;
 use kassa_server::operator::report::{self, Report};
+use kassa_terminal::fail::{self, Failure};
 use serde::Serialize;
 use std::collections::BTreeMap;
 

@@ -2,7 +2,6 @@
 
 use super::conversion;
 use anyhow::Context;
-use kassa_contract::fail;
 use kassa_fabric::hello::Terms;
 use kassa_fabric::identity::Identity;
 use kassa_maintenance::convert::Sources;
@@ -10,6 +9,7 @@ use kassa_maintenance::data::{is_pod_name, pods_in};
 use kassa_server::config::Config;
 use kassa_server::release::{self, OtherRelease};
 use kassa_server::serve::terms;
+use kassa_terminal::fail;
 use std::path::{Path, PathBuf};
 
 /// Converts the pods in `data` if release e732328 wrote them. The caller holds the directory's lock.

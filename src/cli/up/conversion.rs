@@ -13,8 +13,6 @@
 //! start does the remaining steps. Nothing here deletes a file of the old cluster.
 
 use anyhow::Context;
-use kassa_contract::exit::say;
-use kassa_contract::fail;
 use kassa_maintenance::convert::{self, Sources};
 use kassa_maintenance::data::interrupt::clean_up_and_exit;
 use kassa_maintenance::data::layout::{self, KEPT};
@@ -22,6 +20,8 @@ use kassa_maintenance::data::workspace::{OUTPUT, Workspace, rename};
 use kassa_maintenance::data::{CONVERTING, LAYOUT, is_half_converted, is_pod_name};
 use kassa_runtime::failpoint;
 use kassa_storage::litter;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail;
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -61,7 +61,7 @@ fn convert_in_place(data: &Path, pods: &[PathBuf], sources: &Sources) -> anyhow:
             "{shown} holds data of release e732328, and {} is a link or a file system of its own\n\
              convert it with `kassa convert {} --into NEW`",
             apart.display(),
-            kassa_contract::shell::path(data)
+            kassa_terminal::shell::path(data)
         ))
         .into());
     }

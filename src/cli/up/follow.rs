@@ -6,10 +6,10 @@
 
 use super::kept;
 use super::survey::Survey;
-use kassa_contract::exit::say;
-use kassa_contract::fail::Exit;
 use kassa_maintenance::data::{self, layout};
 use kassa_supervisor::children::{self, Remote, Spec};
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::Exit;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::ExitStatus;

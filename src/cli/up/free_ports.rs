@@ -6,9 +6,9 @@
 //! port, but the kernel never gives the port to an outgoing connection.
 
 use super::ports::Ports;
-use kassa_contract::fail::{self, Failure};
 use kassa_maintenance::data::layout::PODS_MAX;
 use kassa_platform::{CAN_HOLD_PORTS, FREE_PORT_MAX};
+use kassa_terminal::fail::{self, Failure};
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use tokio::net::TcpSocket;

@@ -1,10 +1,10 @@
 //! The directories that `kassa up` keeps: the plan does not need their pods, but those pods have not proved that they have left.
 
 use super::survey::Survey;
-use kassa_contract::exit::say;
 use kassa_fabric::identity::Identity;
 use kassa_maintenance::data::layout;
 use kassa_runtime::stores;
+use kassa_terminal::exit::say;
 use std::path::Path;
 use std::time::{Duration, Instant};
 

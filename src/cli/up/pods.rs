@@ -2,11 +2,11 @@
 
 use super::ports::Ports;
 use anyhow::Context;
-use kassa_contract::exit::say;
-use kassa_contract::fail;
 use kassa_maintenance::data::layout::Size;
 use kassa_server::config::{self, Config, Environment, Setting, Settings};
 use kassa_supervisor::children::{OWN_KEYS, Spec};
+use kassa_terminal::exit::say;
+use kassa_terminal::fail;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use toml::{Table, Value};

@@ -3,9 +3,9 @@
 //! The user chooses the ports for shops. The ports for operators and for links between pods are at fixed offsets above those, and
 //! move if they are taken.
 
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Failure};
 use kassa_maintenance::data::layout::PODS_MAX;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Failure};
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::Range;
 use std::time::{Duration, Instant};

@@ -18,15 +18,16 @@ const PURE: [&str; 5] =
     ["protocols/src", "core/contract/src", "core/shop/src", "core/node/src", "core/books/src"];
 const IMPURE: &[&str] = &[
     "std::fs",
+    "std::io::stderr",
+    "std::io::stdout",
     "std::net",
+    "std::process",
     "std::thread",
     "Instant::now",
     "SystemTime",
     "std::time::Instant",
     "std::time::SystemTime",
 ];
-/// The parts of the contract that print, or end the process.
-const OUTPUT: &[&str] = &["kassa_contract::exit", "kassa_contract::fail", "kassa_contract::print"];
 
 const RULES: &[Rule] = &[
     Rule { folder: "protocols/src/paxos", forbidden: &["crate::eventual"] },
@@ -68,8 +69,7 @@ fn each_part_knows_only_those_below_it() {
 
 #[test]
 fn simulated_crates_have_no_io_and_no_clock() {
-    let rules =
-        PURE.into_iter().flat_map(|folder| [IMPURE, OUTPUT].map(|forbidden| Rule { folder, forbidden }));
+    let rules = PURE.into_iter().map(|folder| Rule { folder, forbidden: IMPURE });
     let breaches: Vec<String> = rules.flat_map(|rule| breaches(&rule)).collect();
     assert!(breaches.is_empty(), "{breaches:#?}");
 }

@@ -1,10 +1,10 @@
 //! One request to one port of a cluster. Nothing in this file repeats a request that may have been sent.
 
 use crate::token::Token;
-use kassa_contract::fail::{self, Failure};
 use kassa_contract::text::escape;
 use kassa_net::http;
 use kassa_net::trust::Trust;
+use kassa_terminal::fail::{self, Failure};
 use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, HOST};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,8 +2,8 @@
 
 use crate::http::Target;
 use crate::token::Token;
-use kassa_contract::fail;
 use kassa_supervisor::files::write_whole;
+use kassa_terminal::fail;
 use std::path::Path;
 
 /// This file is in the data directory while `kassa up` runs. Its first line is the URL for shops, and each further line is the
@@ -67,7 +67,7 @@ fn known(data: Option<&Path>) -> anyhow::Result<Vec<String>> {
                 .into())
         }
         (Err(_), Some(data)) => {
-            let data = kassa_contract::shell::path(data);
+            let data = kassa_terminal::shell::path(data);
             Err(fail::impossible(format!(
                 "--data {data}: no cluster runs there\nstart it with `kassa up --data {data}`, or say where it is with --url"
             ))

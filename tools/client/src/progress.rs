@@ -1,7 +1,7 @@
 //! Shows how far a command has read: as a bar on a terminal, else as a line every few seconds.
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use kassa_contract::exit::say;
+use kassa_terminal::exit::say;
 use std::time::{Duration, Instant};
 
 const LINE_EVERY: Duration = Duration::from_secs(5);

@@ -4,7 +4,7 @@
 //! same request with the same idempotency key again, to any pod.
 
 use crate::http::{ANSWER_WAIT_MAX, Connection, Reply, Request, Target};
-use kassa_contract::fail;
+use kassa_terminal::fail;
 use std::time::{Duration, Instant};
 
 /// How long a request is repeated. This is longer than a failover or a pod's restart.

@@ -1,6 +1,6 @@
 //! The bearer token that a command shows to a cluster.
 
-use kassa_contract::fail::{self, Failure};
+use kassa_terminal::fail::{self, Failure};
 use std::fmt;
 
 /// A token that fits into an HTTP header.

@@ -7,7 +7,7 @@ use super::inventory::Inventory;
 use super::options::{Field, HandleIds, Options};
 use super::records::{Record, Records, trim};
 use kassa_client::csv;
-use kassa_contract::shell;
+use kassa_terminal::shell;
 use std::io::{Read, Seek};
 
 const SEPARATORS: [u8; 4] = *b",;\t|";

@@ -21,9 +21,9 @@ use super::row::Row;
 use super::source::Source;
 use super::{ImportArgs, stopped};
 use kassa_client::{place, repeat};
-use kassa_contract::exit::say;
-use kassa_contract::fail;
 use kassa_contract::v1::ROWS_MAX;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail;
 use std::collections::HashMap;
 
 /// Evidence of whether earlier imports ignored the column `currency` or `location`. It comes from those of the file's items

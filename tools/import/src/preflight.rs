@@ -20,9 +20,9 @@ use super::row::Row;
 use super::source::Source;
 use super::spelling::{differ_only_in_case, fold};
 use kassa_client::Target;
-use kassa_contract::exit::say;
 use kassa_contract::money::Money;
 use kassa_contract::text::escape;
+use kassa_terminal::exit::say;
 use std::collections::HashSet;
 
 /// Returns the faults that stop the import, if any. With `--skip-bad-rows`, lists their rows and has `file` skip them instead.

@@ -8,9 +8,9 @@ use super::notes::list_locations;
 use super::row::Row;
 use super::{customers, items};
 use kassa_client::{Target, progress};
-use kassa_contract::exit::say;
-use kassa_contract::fail;
 use kassa_contract::v1::ROWS_MAX;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail;
 use std::collections::BTreeMap;
 use tokio::task::JoinSet;
 

@@ -9,7 +9,7 @@ use anyhow::Context;
 pub use kassa_client::http::Request as Ask;
 use kassa_client::http::json_field;
 pub use kassa_client::repeat::run_id as run_word;
-use kassa_contract::fail;
+use kassa_terminal::fail;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 

@@ -6,7 +6,7 @@
 use kassa_client::Token;
 use kassa_client::http::{ANSWER_BYTES_MAX, CONNECT_WAIT};
 pub use kassa_client::http::{ANSWER_WAIT_MAX, Broken, Reply as Kept};
-use kassa_contract::fail::Failure;
+use kassa_terminal::fail::Failure;
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::{PoisonError, RwLock};

@@ -3,11 +3,11 @@
 //! A key and its certificate are two files, so a power cut can come between them. The next command finishes the pair: a CA's
 //! certificate is made anew from its key, and a pod's certificate waits under its temporary name.
 
-use kassa_contract::fail::{self, Failure};
-use kassa_contract::shell;
 use kassa_fabric::tls::{self, Files, Tls};
 use kassa_storage::durable;
 use kassa_supervisor::files::BEING_WRITTEN;
+use kassa_terminal::fail::{self, Failure};
+use kassa_terminal::shell;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
     KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, date_time_ymd,

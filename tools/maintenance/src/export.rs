@@ -12,10 +12,10 @@ use kassa_books::period::Period;
 use kassa_books::shapes::{ItemOrCustomer, time};
 use kassa_client::books::failure;
 use kassa_client::{csv, progress};
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit, Failure};
 use kassa_contract::ledger::LedgerTime;
 use kassa_protocols::ids::{Module, Shard};
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Exit, Failure};
 use output::Output;
 use std::io;
 

@@ -14,8 +14,8 @@ use kassa_books::trim::{self, Preview};
 use kassa_client::books::{Remote, failure};
 use kassa_client::operate::Cluster;
 use kassa_client::progress;
-use kassa_contract::fail::{self, Failure};
 use kassa_contract::ledger::LedgerTime;
+use kassa_terminal::fail::{self, Failure};
 use tokio::runtime::Runtime;
 
 /// A connection to a cluster's books. Each method blocks, and fails if the cluster does not answer. The slow ones show progress.

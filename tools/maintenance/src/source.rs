@@ -8,10 +8,10 @@ use kassa_books::spill::Scratch;
 use kassa_books::{Cluster, Result};
 use kassa_client::books::{Remote, failure, temporary_scratch};
 use kassa_client::{operate, progress};
-use kassa_contract::exit::say;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::level::Level;
 use kassa_protocols::ids::Shard;
+use kassa_terminal::exit::say;
 use std::ops::Range;
 
 pub enum Source<'a> {

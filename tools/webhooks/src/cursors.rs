@@ -5,8 +5,8 @@
 
 use super::PARTS;
 use anyhow::Context;
-use kassa_contract::fail;
 use kassa_storage::durable;
+use kassa_terminal::fail;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, TryLockError};

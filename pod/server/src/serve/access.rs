@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use kassa_api::access::Gate;
-use kassa_contract::fail::{self, Failure};
+use kassa_terminal::fail::{self, Failure};
 
 /// Builds the gate that checks tokens on the shops' port and the operators' port, and starts a task that reloads the token files.
 pub fn gate(config: &Config) -> Result<Gate, Failure> {

@@ -4,9 +4,9 @@
 //! where other pods can give one.
 
 use crate::config::Config;
-use kassa_contract::fail::{self, Failure};
 use kassa_fabric::identity::IdentityError;
 use kassa_storage::{OpenError, lacks_room};
+use kassa_terminal::fail::{self, Failure};
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
 use std::path::Path;

@@ -3,9 +3,9 @@
 use super::memory;
 use crate::config::{self, Environment, Setting, Settings};
 use clap::Args;
-use kassa_contract::exit::say;
-use kassa_contract::fail;
 use kassa_startup::logging::LogFormat;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail;
 use std::path::PathBuf;
 
 #[derive(Args, Debug)]

@@ -4,11 +4,11 @@
 use super::{advice, terms};
 use crate::config::Config;
 use crate::release;
-use kassa_contract::fail;
 use kassa_fabric::identity::Identity;
 use kassa_node::log::Logged;
 use kassa_runtime::stores::{Stores, directories};
 use kassa_storage::{OpenError, litter};
+use kassa_terminal::fail;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::File;
 use std::io::ErrorKind;

@@ -1,9 +1,9 @@
 //! Derives the timing and the TLS setup of the links between pods from the configuration.
 
 use crate::config::Config;
-use kassa_contract::fail::{self, Failure};
 use kassa_fabric::tls::{Files, Tls};
 use kassa_fabric::{Room, Timing};
+use kassa_terminal::fail::{self, Failure};
 use std::sync::Arc;
 use std::time::Duration;
 

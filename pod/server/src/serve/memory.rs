@@ -6,7 +6,7 @@
 
 use crate::config::Config;
 use crate::operator::process;
-use kassa_contract::fail::{self, Failure};
+use kassa_terminal::fail::{self, Failure};
 use tracing::info;
 
 const KIB: u64 = 1 << 10;

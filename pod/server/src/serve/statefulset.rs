@@ -10,7 +10,6 @@
 
 use crate::config::Config;
 use anyhow::{Context, anyhow};
-use kassa_contract::fail;
 use kassa_contract::request::{Op, Outcome, Request};
 use kassa_contract::status::Status;
 use kassa_net::http;
@@ -18,6 +17,7 @@ use kassa_net::trust::Trust;
 use kassa_protocols::ids::{OpId, PodId};
 use kassa_runtime::Handle;
 use kassa_runtime::metrics::PodMetrics;
+use kassa_terminal::fail;
 use parking_lot::Mutex;
 use reqwest::{Client, StatusCode};
 use serde::Deserialize;

@@ -5,7 +5,7 @@ use super::load::Source;
 use super::shop::{Shop, UNITS};
 use crate::crowd::{self, Ask};
 use kassa_client::http::json_field;
-use kassa_contract::fail;
+use kassa_terminal::fail;
 use serde_json::{Value, json};
 
 /// Rows of one request that opens accounts.

@@ -124,7 +124,7 @@ impl Report {
             Quantile { quantile: step.quantile_iterated_to(), count, ms }
         });
         Self {
-            command: kassa_contract::shell::line(std::env::args_os()),
+            command: kassa_terminal::shell::line(std::env::args_os()),
             urls: shop.targets.iter().map(Target::url).collect(),
             load: load.explicit(),
             seconds,

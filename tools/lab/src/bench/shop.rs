@@ -8,7 +8,7 @@ use crate::http::{ANSWER_WAIT_MAX, Target};
 use anyhow::Context;
 use indicatif::ProgressBar;
 use kassa_client::http::json_field;
-use kassa_contract::fail;
+use kassa_terminal::fail;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt;

@@ -3,8 +3,8 @@
 use crate::http::Target;
 use crate::status;
 use anyhow::Context;
-use kassa_contract::exit::REFUSED;
 use kassa_supervisor::children::{self, Spec};
+use kassa_terminal::exit::REFUSED;
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::Write;

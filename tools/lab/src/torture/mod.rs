@@ -18,9 +18,9 @@ mod weather;
 
 use anyhow::Context;
 use clap::Args;
-use kassa_contract::fail::Exit;
-use kassa_contract::print;
 use kassa_supervisor::prepared::Prepare;
+use kassa_terminal::fail::Exit;
+use kassa_terminal::print;
 use schedule::Kind;
 use std::path::PathBuf;
 use tokio::task::LocalSet;
@@ -97,7 +97,7 @@ fn minutes(text: &str) -> Result<f64, String> {
 impl TortureArgs {
     /// What to type to have the same faults again.
     fn again(&self, seed: u64) -> String {
-        let typed = kassa_contract::shell::line(std::env::args_os().skip(1));
+        let typed = kassa_terminal::shell::line(std::env::args_os().skip(1));
         let seed = if self.seed.is_none() { format!(" --seed {seed}") } else { String::new() };
         format!("kassa {typed}{seed}")
     }

@@ -11,8 +11,8 @@ use kassa_books::period::Period;
 use kassa_books::spill::WithScratch;
 use kassa_client::books::temporary_scratch;
 use kassa_client::progress;
-use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;
+use kassa_terminal::exit::say;
 
 /// Verifies every file, restores the time `at` into a temporary directory, and audits `period` in the result.
 ///

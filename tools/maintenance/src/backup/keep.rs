@@ -9,9 +9,9 @@ use kassa_books::backup::retention::{Dropped, Keep, Policy};
 use kassa_books::shapes;
 use kassa_client::books::Remote;
 use kassa_client::operate::Cluster;
-use kassa_contract::fail::Exit;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::print;
+use kassa_terminal::fail::Exit;
+use kassa_terminal::print;
 use std::time::UNIX_EPOCH;
 
 /// Prints what `keep` would drop now. Takes no lock, and writes nothing.

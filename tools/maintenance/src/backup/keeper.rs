@@ -12,10 +12,10 @@ use kassa_books::backup::{Error, Result, Sizes};
 use kassa_books::shapes;
 use kassa_client::books::Remote;
 use kassa_client::progress;
-use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::print;
 use kassa_server::operator::report::BACKUP_DAMAGED_MS;
+use kassa_terminal::exit::say;
+use kassa_terminal::print;
 use std::cell::{Cell, RefCell};
 
 pub struct Keeper<'a> {

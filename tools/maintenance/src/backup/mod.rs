@@ -19,9 +19,9 @@ use kassa_books::backup::format::Manifest;
 use kassa_books::backup::retention::{Keep, Policy};
 use kassa_client::books::Remote;
 use kassa_client::operate::Cluster;
-use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit};
-use kassa_contract::print;
+use kassa_terminal::exit::say;
+use kassa_terminal::fail::{self, Exit};
+use kassa_terminal::print;
 use keeper::Keeper;
 
 /// Brings the backup up to date, and prints which times it can restore. `full` asks for a new copy of all records, besides

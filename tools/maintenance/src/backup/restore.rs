@@ -10,12 +10,12 @@ use kassa_books::audit::{Verdict, audit};
 use kassa_books::backup::reader::Moment;
 use kassa_books::backup::restore::{self, Plan, Restored};
 use kassa_client::progress;
-use kassa_contract::fail::{self, Failure};
 use kassa_contract::ledger::{LedgerTime, Origin};
 use kassa_contract::orders::Order;
 use kassa_protocols::ids::PodId;
 use kassa_server::config::{Config, Setting};
 use kassa_shop::restore::Shape;
+use kassa_terminal::fail::{self, Failure};
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_128;
 

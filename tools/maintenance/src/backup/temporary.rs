@@ -8,9 +8,9 @@ use kassa_books::backup::reader::{self, Moment};
 use kassa_books::backup::restore::{Extent, Restored, restore_up_to};
 use kassa_books::shapes::time;
 use kassa_client::progress;
-use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;
 use kassa_shop::restore::Shape;
+use kassa_terminal::exit::say;
 
 /// One copy of a backup's data, which is deleted when this value is dropped.
 pub struct TemporaryCopy {

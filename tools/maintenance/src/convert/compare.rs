@@ -5,7 +5,6 @@
 
 use super::translate;
 use indicatif::HumanCount;
-use kassa_contract::fail::{self, Failure};
 use kassa_contract::request::{Answer, OrderId};
 use kassa_e732328::modules as old;
 use kassa_e732328::modules::batch::{BatchRecord, Load, newest_covering};
@@ -21,6 +20,7 @@ use kassa_shop::machine::Machine;
 use kassa_shop::order::{self, CartStore};
 use kassa_shop::payment::{self, CartRef, Payments};
 use kassa_shop::stock::Stock;
+use kassa_terminal::fail::{self, Failure};
 use std::collections::BTreeSet;
 use std::fmt::{self, Debug, Display};
 

@@ -1,7 +1,7 @@
 //! Shows how many shards are converted: as a bar on a terminal, else as a line for each tenth.
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use kassa_contract::exit::say;
+use kassa_terminal::exit::say;
 
 pub struct Progress {
     bar: ProgressBar,

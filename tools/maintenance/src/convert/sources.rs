@@ -1,7 +1,6 @@
 //! Checks that the directories to convert belong to one cluster, and reads that cluster's settings.
 
 use crate::data::{LAYOUT, stopped};
-use kassa_contract::fail::{self, Failure};
 use kassa_e732328::Error;
 use kassa_e732328::cluster::{Part, Settings, Source, Stopped};
 use kassa_e732328::ids as old;
@@ -10,6 +9,7 @@ use kassa_fabric::identity::Identity;
 use kassa_protocols::collect::CollectTree;
 use kassa_server::config::Config;
 use kassa_server::release::{self, OtherRelease};
+use kassa_terminal::fail::{self, Failure};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};

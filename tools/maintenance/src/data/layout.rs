@@ -7,10 +7,10 @@
 use crate::data::{self, LAYOUT as MARKER, is_half_converted, is_number, is_pod_name, stopped};
 use anyhow::Context;
 use clap::Args;
-use kassa_contract::{fail, shell};
 use kassa_server::config::Config;
 use kassa_storage::{durable, litter};
 use kassa_supervisor::files::{BEING_WRITTEN, write_whole};
+use kassa_terminal::{fail, shell};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
@@ -289,7 +289,7 @@ fn clear(path: &Path) -> anyhow::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kassa_contract::fail::{Exit, exit_of};
+    use kassa_terminal::fail::{Exit, exit_of};
 
     fn open(path: &Path, fresh: bool, size: Size) -> anyhow::Result<(PathBuf, File)> {
         let (path, lock) = take(path)?;

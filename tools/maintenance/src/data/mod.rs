@@ -17,11 +17,11 @@ pub mod stopped;
 pub mod volume;
 pub mod workspace;
 
-use kassa_contract::fail;
 use kassa_runtime::probation;
 use kassa_runtime::stores::NAMES;
 use kassa_storage::{COPY_PREFIX, durable, litter};
 use kassa_supervisor::files::BEING_WRITTEN;
+use kassa_terminal::fail;
 use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -65,7 +65,7 @@ pub fn pods(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     }
     let shown = dir.display();
     if is_half_converted(dir) {
-        let word = kassa_contract::shell::path(dir);
+        let word = kassa_terminal::shell::path(dir);
         let why = format!("the conversion of {shown} was interrupted\n`kassa up --data {word}` finishes it");
         return Err(fail::impossible(why).into());
     }
@@ -101,7 +101,7 @@ pub fn pods_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
 /// Tells the user how to start the cluster that a command has written into `dir`.
 pub fn next_step(dir: &Path) -> String {
     if dir.join(LAYOUT).exists() {
-        format!("\nNext: `kassa up --data {}`", kassa_contract::shell::path(dir))
+        format!("\nNext: `kassa up --data {}`", kassa_terminal::shell::path(dir))
     } else {
         format!("\nNext: start each pod on its directory in {}", dir.display())
     }

@@ -3,8 +3,6 @@
 use super::stopped::STALL_MAX;
 use anyhow::Context;
 use bytes::Bytes;
-use kassa_contract::exit::fail_stop;
-use kassa_contract::fail::{self, Failure};
 use kassa_fabric::identity::Identity;
 use kassa_node::export::POSITION;
 use kassa_node::log::{Logged, STORES};
@@ -12,6 +10,8 @@ use kassa_node::store_of;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_runtime::stores::{JOURNAL, number};
 use kassa_storage::{Builder, CommitError, Log, OpenError, Options};
+use kassa_terminal::exit::fail_stop;
+use kassa_terminal::fail::{self, Failure};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,6 +1,5 @@
 //! Reads a stopped pod's state from private copies of its stores.
 
-use kassa_contract::fail::{self, Failure};
 use kassa_contract::status::PlanStatus;
 use kassa_fabric::formed::Formed;
 use kassa_fabric::hello::Terms;
@@ -16,6 +15,7 @@ use kassa_server::config::{Config, Setting};
 use kassa_server::release;
 use kassa_server::serve::{memory, node_config};
 use kassa_storage::{OpenError, PrivateCopy, SalvagedLog, places_for_copies};
+use kassa_terminal::fail::{self, Failure};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

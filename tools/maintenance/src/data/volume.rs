@@ -6,12 +6,12 @@
 use super::workspace::{self, OUTPUT, UNFINISHED, Workspace, rename};
 use super::{IDENTITY, is_used, remove};
 use anyhow::Context;
-use kassa_contract::fail;
 use kassa_fabric::identity::Identity;
 use kassa_protocols::ids::PodId;
 use kassa_runtime::failpoint;
 use kassa_runtime::stores::NAMES;
 use kassa_storage::{durable, litter};
+use kassa_terminal::fail;
 use std::fs::{DirEntry, File};
 use std::io;
 use std::path::{Path, PathBuf};

@@ -6,8 +6,8 @@
 
 use super::remove;
 use anyhow::Context;
-use kassa_contract::fail;
 use kassa_storage::durable;
+use kassa_terminal::fail;
 use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::{FlockOperation, flock};
 use std::collections::BTreeSet;

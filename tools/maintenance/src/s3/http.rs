@@ -2,8 +2,8 @@
 
 use async_trait::async_trait;
 use hyper::{HeaderMap, Method};
-use kassa_contract::exit::say;
 use kassa_net::trust::{self, Trust};
+use kassa_terminal::exit::say;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
     ReqwestConnector,

@@ -1,6 +1,7 @@
 //! Writes the output of commands to stdout.
 
-use crate::text::{escape_lines, escape_prose};
+use crate::prose::escape_prose;
+use kassa_contract::text::escape_lines;
 use std::io::{Error, ErrorKind, Write};
 use std::sync::OnceLock;
 

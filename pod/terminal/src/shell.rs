@@ -1,6 +1,6 @@
 //! Writes paths and arguments so that a shell reads them back unchanged. Messages use it for commands that users paste.
 
-use crate::text::escape;
+use kassa_contract::text::escape;
 use std::ffi::OsStr;
 use std::path::Path;
 

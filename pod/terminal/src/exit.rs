@@ -1,6 +1,6 @@
 //! Ends the process with a message on stderr, without running destructors.
 
-use crate::text::escape_prose;
+use crate::prose::escape_prose;
 use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 

@@ -1,0 +1,15 @@
+//! What a pod or a command prints, and the code with which it exits.
+//!
+//! # Layout
+//! | module | job |
+//! |---|---|
+//! | [`mod@print`] | writes to stdout |
+//! | [`exit`] | writes to stderr, and stops a pod at once |
+//! | [`fail`] | the exit codes, and errors that carry one |
+//! | [`shell`] | quotes the commands that a message tells users to paste |
+
+pub mod exit;
+pub mod fail;
+pub mod print;
+mod prose;
+pub mod shell;

@@ -1,13 +1,15 @@
 //! A payment shard on this pod, with the cart shard of the same number. Their leader owns the carts and coordinates their
 //! checkouts.
 //!
-//! This file takes calls and passes outcomes on. `carts` has the operations on carts, `checkout` the checkouts, and `purchases`
-//! the orders of `/v1`. `expiry` says when each shard of the pod may expire its holds, and `backfill` when it may index older orders.
+//! This file takes calls and passes outcomes on. `carts` has the operations on carts, `checkout` their checkouts, and `purchases`
+//! the orders of `/v1`. `coordination` drives the coordinator for both. `expiry` says when each shard of the pod may
+//! expire its holds, and `backfill` when it may index older orders.
 
 mod backfill;
 mod blocking;
 mod carts;
 mod checkout;
+mod coordination;
 mod expiry;
 mod folds;
 mod members;

@@ -38,9 +38,18 @@ impl PaymentShard {
             if is_placed {
                 self.after_read_index(PaymentWait::Recheck(Box::new(checkout)));
             } else {
-                self.attempt(now, checkout, false);
+                self.attempt_purchase(now, checkout, false);
             }
         }
+    }
+
+    /// Starts an attempt to reserve the purchase's units.
+    pub(super) fn attempt_purchase(&mut self, now: Time, checkout: Checkout<Requester>, in_turn: bool) {
+        let Ok(units) = self.service.look(|_, view| units_to_reserve(view, purchase_of(&checkout))) else {
+            return self.after_read_index(PaymentWait::Recheck(Box::new(checkout)));
+        };
+        self.mark_attempt(checkout.requester);
+        self.coordinate(now, |c| c.begin_purchase_of(now, checkout, units, in_turn));
     }
 
     /// Proposes the `Place` command that decides a purchase, once all of its units are reserved.
@@ -79,12 +88,12 @@ impl PaymentShard {
         checkout: Checkout<Requester>,
         of_stock: Option<Refusal>,
     ) {
-        let Subject::Purchase(purchase) = &checkout.subject else { unreachable!("a cart is no purchase") };
+        let purchase = purchase_of(&checkout);
         let result = self.service.look(|_, view| {
             placed_before(view, purchase)
                 .or_else(|| units_to_reserve(view, purchase).err().or(of_stock).map(Err))
         });
-        let Some(result) = result else { return self.attempt(now, checkout, false) };
+        let Some(result) = result else { return self.attempt_purchase(now, checkout, false) };
         let outcome = result.map_or_else(Outcome::Refused, Outcome::Done);
         self.service.out().counts.not_charged(&outcome);
         self.answer_purchase(&checkout, outcome);
@@ -198,4 +207,9 @@ impl PaymentShard {
     pub const fn held_answers(&self) -> usize {
         self.courier.held()
     }
+}
+
+fn purchase_of(checkout: &Checkout<Requester>) -> &Purchase {
+    let Subject::Purchase(purchase) = &checkout.subject else { unreachable!("a cart is no purchase") };
+    purchase
 }

@@ -100,9 +100,8 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// Returns a random time between half of `wait` and all of it, so that pods do not all dial at once.
-    fn jittered(&self, wait: Duration) -> Duration {
-        wait.mul_f64(rand::random_range(0.5..=1.0))
+    fn backoff(&self) -> kassa_net::Backoff {
+        kassa_net::Backoff::new(self.dial_min, self.dial_max)
     }
 }
 

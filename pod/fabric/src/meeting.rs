@@ -157,7 +157,7 @@ impl<M: Meeting> Shared<M> {
 
 /// Dials one peer and exchanges hellos with it, again and again. [`meet`] aborts this task once the pod has heard enough.
 async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
-    let mut wait = shared.timing.dial_min;
+    let mut backoff = shared.timing.backoff();
     loop {
         while !shared.meeting.lock().asks(peer) {
             sleep(shared.timing.dial_max).await;
@@ -189,8 +189,7 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
                 shared.throttle.warn(&line, &line);
             }
         }
-        sleep(shared.timing.jittered(wait)).await;
-        wait = (wait * 2).min(shared.timing.dial_max);
+        sleep(backoff.next_pause()).await;
     }
 }
 

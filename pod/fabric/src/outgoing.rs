@@ -160,7 +160,7 @@ impl Outgoing {
     pub async fn run<M>(self: Arc<Self>, shared: Arc<Shared<M>>) {
         let timing = shared.timing;
         let throttle = LogThrottle::default();
-        let mut wait = timing.dial_min;
+        let mut backoff = timing.backoff();
         loop {
             if !shared.is_known(self.peer) {
                 // The peer has not joined the cluster yet, so do not dial it. It will dial this pod once it has joined, which
@@ -195,7 +195,7 @@ impl Outgoing {
                     info!(peer = %self.peer, "link down: {why}");
                     throttle.forget();
                     if began.elapsed() >= SETTLED_AFTER {
-                        wait = timing.dial_min;
+                        backoff.reset();
                     }
                 }
                 Err(error) => {
@@ -205,10 +205,9 @@ impl Outgoing {
                 }
             }
             tokio::select! {
-                () = sleep(timing.jittered(wait)) => {}
+                () = sleep(backoff.next_pause()) => {}
                 () = self.seen.notified() => {}
             }
-            wait = (wait * 2).min(timing.dial_max);
         }
     }
 

@@ -8,6 +8,7 @@
 
 use crate::files::write_whole;
 use anyhow::Context;
+use kassa_net::Backoff;
 use kassa_terminal::exit::{BROKEN, say};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::fmt::Display;
@@ -113,7 +114,7 @@ pub async fn keep(
     remote: Remote,
     mut stop: watch::Receiver<bool>,
 ) -> anyhow::Result<Option<ExitStatus>> {
-    let mut wait = RESTART_AFTER;
+    let mut backoff = Backoff::new(RESTART_AFTER, RESTART_AFTER_MAX);
     // The number of consecutive failed starts, and the exit status of the last one.
     let (mut failed_starts, mut last) = (0, None);
     let mut has_settled = false;
@@ -163,10 +164,12 @@ pub async fn keep(
             return Ok(Some(status));
         }
         last = failed_to_start.then_some(status);
-        wait = if failed_starts > 1 { (wait * 2).min(RESTART_AFTER_MAX) } else { RESTART_AFTER };
+        if failed_starts <= 1 {
+            backoff.reset();
+        }
         child = loop {
             let pause = async {
-                tokio::time::sleep(wait).await;
+                tokio::time::sleep(backoff.next_whole_pause()).await;
                 // Wait while [`Remote::hold`] forbids a restart. The wait cannot fail, since `remote` keeps the channel's
                 // sender alive.
                 let _ = remote.held.subscribe().wait_for(|held| !held).await;
@@ -179,7 +182,6 @@ pub async fn keep(
                 Ok(child) => break child,
                 Err(error) => say(&format!("{error:#}; it is tried again")),
             }
-            wait = (wait * 2).min(RESTART_AFTER_MAX);
         };
     }
 }

@@ -4,6 +4,7 @@
 //! same request with the same idempotency key again, to any pod.
 
 use crate::http::{ANSWER_WAIT_MAX, Connection, Reply, Request, Target};
+use kassa_net::Backoff;
 use kassa_terminal::fail;
 use std::time::{Duration, Instant};
 
@@ -42,7 +43,8 @@ impl Repeater {
     /// # Errors
     /// The last failure, if no answer is final within [`REPEAT_FOR`].
     pub async fn ask(&mut self, request: &Request) -> Result<Reply, String> {
-        let (started, mut pause) = (Instant::now(), self.policy.pause_min);
+        let (started, mut backoff) =
+            (Instant::now(), Backoff::new(self.policy.pause_min, self.policy.pause_max));
         loop {
             let failure = match self.connection.ask(request, ANSWER_WAIT_MAX).await {
                 Ok(answer) if (self.policy.repeats_status)(answer.status) => answer.detail(),
@@ -54,8 +56,7 @@ impl Repeater {
             }
             self.targets.rotate_left(1);
             self.connection = Connection::new(&self.targets[0]);
-            tokio::time::sleep(pause).await;
-            pause = self.policy.pause_max.min(2 * pause);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
     }
 }

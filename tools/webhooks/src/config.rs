@@ -1,13 +1,13 @@
 //! Reads the configuration file of `kassa webhooks`. Errors name the file, line and key. They never quote a URL or a secret,
 //! even one that was put under the wrong key.
 
-use super::backoff::Backoff;
 use super::client::Endpoint;
 use super::cursors::Position;
 use super::filter::Filter;
 use super::signature::{SECRET_PREFIX, Secrets};
 use jiff::Timestamp;
 use kassa_client::Token;
+use kassa_net::Backoff;
 use kassa_startup::parsers::{address, millis, number, path};
 use kassa_startup::{Setting, read_file};
 use kassa_terminal::fail::{Failure, usage};

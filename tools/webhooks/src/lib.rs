@@ -15,9 +15,8 @@
 //! | `feed`, `receiver` | one request to each end |
 //! | `client`, `signature` | HTTP and TLS; secrets |
 //! | `cursors` | the state directory |
-//! | `backoff`, `metrics` | pauses after failures; the port for Prometheus |
+//! | `metrics` | the port for Prometheus |
 
-mod backoff;
 mod client;
 mod config;
 mod cursors;

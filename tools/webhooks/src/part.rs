@@ -1,7 +1,6 @@
 //! Delivers one part of the event feed, which is the events of a fixed subset of the shards. The loop reads a page, delivers its
 //! events one by one, and saves the cursor that leads to the next page.
 
-use super::backoff::Backoff;
 use super::config::Config;
 use super::cursors::{Cursors, Position, how_to_reset};
 use super::feed::{self, Event, Feed, Page};
@@ -9,6 +8,7 @@ use super::metrics::PartMetrics;
 use super::receiver::Receiver;
 use jiff::Timestamp;
 use kassa_contract::text::escape;
+use kassa_net::Backoff;
 use kassa_supervisor::stop::Stop;
 use kassa_terminal::fail::{self, Failure};
 use parking_lot::Mutex;
@@ -126,7 +126,7 @@ impl<'a> Part<'a> {
             };
             failures += 1;
             self.metrics.lock().feed_failures += 1;
-            let pause = backoff.next_pause(retry.after);
+            let pause = backoff.next_pause().max(retry.after.unwrap_or_default());
             warn!(part, "cannot read the feed of {url}: {}; next attempt in {pause:.1?}", escape(&retry.why));
             self.stop.or_cancel(sleep(pause)).await;
         }
@@ -140,7 +140,7 @@ impl<'a> Part<'a> {
         while let Err(retry) = self.receiver.post(event).await {
             failures += 1;
             self.metrics.lock().receiver_failures += 1;
-            let pause = backoff.next_pause(retry.after);
+            let pause = backoff.next_pause().max(retry.after.unwrap_or_default());
             warn!(
                 part,
                 "cannot deliver event {id} to {url}: {}; next attempt in {pause:.1?}",

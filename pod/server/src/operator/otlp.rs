@@ -115,19 +115,17 @@ impl Collector {
 
     /// Sends one batch of traces, with retries. Every attempt sends the same bytes, so that the random span ids stay the same.
     async fn deliver(&mut self, body: Bytes) {
-        let (began, mut backoff) = (Instant::now(), BACKOFF_MIN);
+        let (began, mut backoff) = (Instant::now(), kassa_net::Backoff::new(BACKOFF_MIN, BACKOFF_MAX));
         while let Err(trouble) = self.attempt(body.clone()).await {
             self.warn(&trouble);
             let Trouble::Retryable { why, retry_after } = trouble else { return };
             let is_last = began.elapsed() >= RETRY_FOR;
-            // The jitter keeps the pods from all retrying at once. Pause after the last attempt too, so that the next batch
-            // also waits.
-            sleep(retry_after.unwrap_or_default().max(backoff.mul_f64(rand::random_range(0.5..1.5)))).await;
+            // Pause after the last attempt too, so that the next batch also waits.
+            sleep(retry_after.unwrap_or_default().max(backoff.next_pause())).await;
             if is_last {
                 self.warn(&Trouble::Dropped(format!("{why}, for {} s", began.elapsed().as_secs())));
                 return;
             }
-            backoff = (backoff * 2).min(BACKOFF_MAX);
         }
         if std::mem::take(&mut self.is_failing) {
             info!("traces are exported again");

@@ -20,25 +20,25 @@
 //! The main safety invariants are asserted in production too. What else a step relies on is a `debug_assert!`, which
 //! the simulator and the model checker run. In production, a wrong assertion could stop every replica at each restart.
 //!
-//! A machine can be cloned, and its hash covers all state that affects its behaviour, except [`patience`]. This lets
+//! A machine can be cloned, and its hash covers all state that affects its behaviour, except [`election_timeout`]. This lets
 //! the model checker in `tests/sim/models` explore every execution.
 //!
 //! # Layout
 //! [`paxos`] and [`eventual`] are the two protocols, and never import each other. [`ids`], [`members`], [`time`],
-//! [`effects`], [`encoding`], [`placement`], [`tables`], [`patience`], [`timeline`] and [`attendance`] are shared
+//! [`effects`], [`encoding`], [`placement`], [`tables`], [`election_timeout`], [`timeline`] and [`startup_quorum`] are shared
 //! building blocks. [`breaks`] lets the simulator inject bugs.
 
-pub mod attendance;
 pub mod breaks;
 pub mod collect;
 pub mod effects;
+pub mod election_timeout;
 pub mod encoding;
 pub mod eventual;
 pub mod ids;
 pub mod members;
-pub mod patience;
 pub mod paxos;
 pub mod placement;
+pub mod startup_quorum;
 pub mod tables;
 pub mod time;
 pub mod timeline;

@@ -8,7 +8,7 @@ use kassa_client::Target;
 use kassa_client::operate::{self, Cluster};
 use kassa_runtime::faults::SlowDisk;
 use kassa_server::operator::builds::{self, Builds};
-use kassa_server::operator::findings::{self, Finding, Kind, slips, zones};
+use kassa_server::operator::findings::{self, Finding, Kind, config_hints, zones};
 use kassa_server::operator::report::{self, Report, Usage};
 use kassa_server::operator::vitals::probe;
 use kassa_terminal::fail::{self, Exit};
@@ -30,7 +30,7 @@ Example:
   kassa doctor --machine /var/lib/kassa        before the first start: would a pod run well here?
 
 It checks the sync time and free space of each disk, file descriptors, memory, clocks, certificates, tokens, zones, settings that
-differ between pods or look like slips, and links that are cut, slow or work only one way. It takes a few seconds, and changes nothing.
+differ between pods or look like mistakes, and links that are cut, slow or work only one way. It takes a few seconds, and changes nothing.
 Exit codes: 0 nothing found, 1 something found, 3 the pods refuse the request.")]
 pub struct DoctorArgs {
     #[command(flatten)]
@@ -71,7 +71,7 @@ pub fn run(args: &DoctorArgs) -> anyhow::Result<Exit> {
     found.sort();
     let statuses: Vec<_> = reports.iter().map(|report| &report.status).collect();
     let mut builds = Builds::of(&statuses);
-    builds.hints.extend(zones::hint(&statuses).into_iter().chain(slips::of_reports(&reports)));
+    builds.hints.extend(zones::hint(&statuses).into_iter().chain(config_hints::of_reports(&reports)));
     print::line(&if args.json {
         format!(
             "{:#}",

@@ -22,7 +22,7 @@
 //! hang, `record` is the form of records, `marker` the store's own small file, `preflight` the reading
 //! of journals, manifests and table files before fjall is let near them, `scrub` the reading of a large store's older
 //! table files after the start, `compaction` their merging, `generations` the clearing of shards,
-//! `check` what `kassa check` says, `copy` the private copies that such commands open, [`litter`] the files of other programs;
+//! `check` what `kassa check` says, `copy` the private copies that such commands open, [`junk_files`] the files of other programs;
 //! `builder` fills a new store in bulk, and [`failpoint`] crashes the process where a test wants it to.
 
 mod background;
@@ -37,7 +37,7 @@ mod error;
 pub mod failpoint;
 mod filter;
 mod generations;
-pub mod litter;
+pub mod junk_files;
 mod log;
 mod marker;
 mod preflight;

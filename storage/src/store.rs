@@ -8,7 +8,7 @@ use crate::failpoint;
 use crate::filter::saved::{self, Saved};
 use crate::filter::{Filter, group_of, key_hash};
 use crate::generations::{Durable, Generations};
-use crate::litter;
+use crate::junk_files;
 use crate::marker::{self, Marker};
 use crate::preflight::{self, Inventory};
 use crate::record::{HEADER_KEY, Header, PREFIX_BYTES, Prefix, RECORDS, RECORDS_ID};
@@ -409,7 +409,7 @@ fn clear_unfinished(dir: &Path, must_exist: bool) -> Result<(), OpenError> {
     }
     let unmarked = || no_marker(dir);
     let mut leftovers = Vec::new();
-    for entry in litter::entries(dir).map_err(OpenError::io(dir))? {
+    for entry in junk_files::entries(dir).map_err(OpenError::io(dir))? {
         let name = entry.file_name();
         match name.to_str() {
             Some("keyspaces" | "lock" | "version" | "kassa.new") => {}
@@ -426,7 +426,7 @@ fn clear_unfinished(dir: &Path, must_exist: bool) -> Result<(), OpenError> {
         leftovers.push(entry.path());
     }
     let tables = dir.join("keyspaces").join(RECORDS_ID.to_string()).join("tables");
-    if litter::entries(&tables).is_ok_and(|files| !files.is_empty()) {
+    if junk_files::entries(&tables).is_ok_and(|files| !files.is_empty()) {
         return Err(unmarked().into());
     }
     for path in leftovers {
@@ -438,7 +438,7 @@ fn clear_unfinished(dir: &Path, must_exist: bool) -> Result<(), OpenError> {
 
 /// The error for a directory that should hold a store, but has no marker file.
 pub fn unmarked(dir: &Path) -> Result<OpenError, OpenError> {
-    let is_empty = litter::entries(dir).map_err(OpenError::io(dir))?.is_empty();
+    let is_empty = junk_files::entries(dir).map_err(OpenError::io(dir))?.is_empty();
     Ok(if is_empty { OpenError::Missing { dir: dir.to_owned() } } else { no_marker(dir).into() })
 }
 

@@ -29,7 +29,7 @@
 //! | `shards` | `Shards` | this pod's replicas of stock, payment, carts and the cluster group |
 //! | `router` | `Router` | takes clients' requests to the leaders, and repeats calls until they are answered |
 //! | `wal` | `Wal`, `SyncGate`, `RollbackCheck` | the pod's log and checkpoints; holds messages back until the log is synced; notices a disk that was rolled back |
-//! | `health` | `Pace`, `Rest`, `Readiness`, `Timeouts` | which pods are slow, silent or stopping, and whether this one is idle or has caught up |
+//! | `health` | `FailureDetector`, `Quiescence`, `Readiness`, `Timeouts` | which pods are slow, silent or stopping, and whether this one is idle or has caught up |
 //! | `disks` | `DiskRegistry`, `Refills` | which disk each pod has, and how a lost one is replaced |
 //! | `placement` | `Reconciler`, `Sending`, `Receiving` | moves replicas where the plan wants them, and sends snapshots |
 //! | `pod` | [`Node`] | puts the parts together |

@@ -124,7 +124,7 @@ impl Grants {
     /// If the directory cannot be listed.
     pub fn read(dir: &Path) -> io::Result<Self> {
         let mut grants = Self::default();
-        for entry in kassa_storage::litter::entries(dir)? {
+        for entry in kassa_storage::junk_files::entries(dir)? {
             let file = entry.path();
             let is_token = file.extension().is_some_and(|it| EXTENSIONS.iter().any(|known| it == *known));
             let Some(name) = file.file_stem().filter(|_| is_token) else { continue };

@@ -284,7 +284,7 @@ fn of_pods<T>(
 }
 
 fn holds_data(directory: &Path) -> bool {
-    kassa_storage::litter::entries(directory).is_ok_and(|entries| !entries.is_empty())
+    kassa_storage::junk_files::entries(directory).is_ok_and(|entries| !entries.is_empty())
 }
 
 impl fmt::Display for ClusterId {

@@ -7,7 +7,7 @@ use super::hello::{Hello, Refusal, Reply};
 use super::log_throttle::LogThrottle;
 use super::tls::Tls;
 use super::{Network, Timing};
-use kassa_net::vacancy;
+use kassa_net::connect_errors;
 use kassa_protocols::ids::PodId;
 use parking_lot::Mutex;
 use std::io::{self, ErrorKind};
@@ -175,7 +175,7 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
                 Err(refusal) => Some(LinkError::Refused(refusal, Box::default())),
             },
             // The name may be misspelled. A probe asks for names that need not exist.
-            Err(LinkError::Io(error)) if vacancy::is_unknown_name(&error) && !probes => {
+            Err(LinkError::Io(error)) if connect_errors::is_unknown_name(&error) && !probes => {
                 Some(LinkError::Io(error))
             }
             // The peer is not up yet. That needs no warning, since this pod already logs which peers it waits for.
@@ -202,11 +202,11 @@ async fn connect<M: Meeting>(
 ) -> io::Result<TcpStream> {
     // Connecting has a shorter time-out of its own, so this one ends only a slow look-up of the name.
     let connecting = timeout(shared.timing.handshake + CONNECT_MAX, async {
-        let address = if probes { &vacancy::absolute(address).await? } else { address };
+        let address = if probes { &connect_errors::absolute(address).await? } else { address };
         handshake::connect(address, None).await
     });
     let connected = connecting.await.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
-    if probes && connected.as_ref().is_err_and(vacancy::is_proved_by) {
+    if probes && connected.as_ref().is_err_and(connect_errors::proves_no_listener) {
         shared.meeting.lock().vacant(peer);
         shared.report_progress();
     }

@@ -1,15 +1,15 @@
 //! The roll call: a starting pod asks its peers whether its disk still has everything that it once acknowledged. This
 //! detects a disk that was put back from an old copy.
 //!
-//! [`Attendance`] says which peers are enough to start. The pod still waits briefly for the remaining peers, because they may
+//! [`StartupQuorum`] says which peers are enough to start. The pod still waits briefly for the remaining peers, because they may
 //! be the only ones that know of the disk's latest writes.
 
 use super::formed::Formed;
 use super::hello::{Hello, LEFT_OVER, Refusal};
 use super::meeting::Meeting;
 use kassa_contract::level::Level;
-use kassa_protocols::attendance::Attendance;
 use kassa_protocols::ids::PodId;
+use kassa_protocols::startup_quorum::StartupQuorum;
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -39,7 +39,7 @@ pub struct Heard {
 #[derive(Clone, Debug)]
 pub struct RollCall {
     hello: Hello,
-    attendance: Attendance,
+    quorum: StartupQuorum,
     began: Instant,
     refused: Option<(Refusal, Instant)>,
     /// The peers that were found to run on an old copy of their disk, each with the message for the operator.
@@ -51,11 +51,11 @@ pub struct RollCall {
 impl RollCall {
     #[must_use]
     pub fn new(hello: Hello, others: impl Iterator<Item = PodId>, stay: usize) -> Self {
-        let attendance = Attendance::new(hello.pod, hello.terms.voters(), others.collect(), stay);
+        let quorum = StartupQuorum::new(hello.pod, hello.terms.voters(), others.collect(), stay);
         let level = hello.terms.level();
         Self {
             hello,
-            attendance,
+            quorum,
             began: Instant::now(),
             refused: None,
             others_refused: BTreeMap::new(),
@@ -65,8 +65,7 @@ impl RollCall {
     }
 
     fn is_complete(&self, waited: Duration) -> bool {
-        self.attendance.missing().next().is_none()
-            || (self.attendance.has_majority() && waited >= WAITS_FOR_ALL)
+        self.quorum.missing().next().is_none() || (self.quorum.has_majority() && waited >= WAITS_FOR_ALL)
     }
 }
 
@@ -95,7 +94,7 @@ impl Meeting for RollCall {
             pod != me && pod != theirs.pod && formed.is_some_and(|formed| formed.disk_of(pod) == Some(disk))
         };
         self.hello.timelines.learn(&theirs.timelines, is_known);
-        self.attendance.hear(theirs.pod, theirs.terms.voters(), theirs.takes_part);
+        self.quorum.hear(theirs.pod, theirs.terms.voters(), theirs.takes_part);
         Ok(())
     }
 
@@ -128,7 +127,7 @@ impl Meeting for RollCall {
         if self.has_met_other_cluster && self.hello.terms.has_left() {
             return format!("{} is refused: {LEFT_OVER}", self.hello.pod);
         }
-        let missing: Vec<String> = self.attendance.missing().map(|pod| pod.to_string()).collect();
+        let missing: Vec<String> = self.quorum.missing().map(|pod| pod.to_string()).collect();
         format!("this pod asks a majority whether its disk is up to date: waiting for {}", missing.join(", "))
     }
 }
@@ -179,7 +178,7 @@ mod tests {
     fn whoever_may_know_more_is_waited_for() {
         let having_heard = |pods: &[u8]| {
             let mut roll_call = RollCall::new(hello(0, 1, 0), [1, 2, 3].into_iter().map(PodId), 3);
-            pods.iter().for_each(|&pod| roll_call.attendance.hear(PodId(pod), [].into(), true));
+            pods.iter().for_each(|&pod| roll_call.quorum.hear(PodId(pod), [].into(), true));
             roll_call
         };
         assert!(!having_heard(&[3]).is_complete(WAITS_FOR_ALL), "pod 3 may have left long ago");

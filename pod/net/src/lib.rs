@@ -4,16 +4,16 @@
 //! | part | job |
 //! |---|---|
 //! | [`listen`], [`connect`] | TCP sockets that work with IPv4, IPv6 or both |
-//! | [`vacancy`] | whether a failed connection proves that nothing runs at an address |
+//! | [`connect_errors`] | whether a failed connection proves that nothing runs at an address |
 //! | [`http`] | the settings of HTTP clients |
 //! | [`Backoff`] | the pauses between attempts |
 //! | [`trust`] | which certificates of TLS servers are accepted |
 
 mod backoff;
+pub mod connect_errors;
 pub mod http;
 mod tcp;
 pub mod trust;
-pub mod vacancy;
 
 pub use backoff::Backoff;
 pub use tcp::{connect, connect_to_any, listen};

@@ -1,6 +1,6 @@
 //! TCP sockets that work with IPv4, IPv6 or both.
 
-use crate::vacancy;
+use crate::connect_errors;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use rustix::net::sockopt::set_ipv6_v6only;
@@ -80,7 +80,7 @@ pub async fn connect_to_any(addresses: Vec<SocketAddr>, within: Duration) -> io:
         attempts.extend(untried.next().map(attempt));
         match timeout(ATTEMPT_DELAY, attempts.next()).await {
             Ok(Some(Ok(stream))) => return Ok(stream),
-            Ok(Some(Err(failed))) => error = std::cmp::max_by_key(error, failed, vacancy::doubt),
+            Ok(Some(Err(failed))) => error = std::cmp::max_by_key(error, failed, connect_errors::doubt),
             Ok(None) => return Err(error),
             Err(_still_pending) => {}
         }

@@ -274,7 +274,7 @@ impl Handle {
         self.readiness.stopping.load(Ordering::Acquire)
     }
 
-    /// Whether the pod's cluster has stopped, because it has failed its [probation](crate::probation). The shops' port then
+    /// Whether the pod's cluster has stopped, because it has failed its [probation](crate::split_brain). The shops' port then
     /// refuses requests. Operators are still served.
     #[must_use]
     pub fn is_closed_to_shops(&self) -> bool {

@@ -9,7 +9,7 @@
 //! - [`recovered`]: replays the log at a start.
 //! - [`event_loop`]: the loop itself.
 //! - [`stores`] opens and reads the log and the tables, [`persist`] writes them, and `reader` reads old ledger pages.
-//! - [`probation`]: stops a cluster that has formed beside an older one.
+//! - [`split_brain`]: stops a cluster that has formed beside an older one.
 //! - [`clock`]: the monotonic clock and the wall clock.
 //! - [`metrics`], `event_log` and [`version`]: what operators see.
 //! - [`faults`] and [`failpoint`]: faults and crashes that tests inject.
@@ -23,9 +23,9 @@ pub mod handle;
 mod hung_disk;
 pub mod metrics;
 pub mod persist;
-pub mod probation;
 mod reader;
 pub mod recovered;
+pub mod split_brain;
 pub mod stores;
 pub mod version;
 

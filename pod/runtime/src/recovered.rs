@@ -92,7 +92,7 @@ impl Recovered {
     /// Whether this pod has left its cluster, according to the data on its disk.
     #[must_use]
     pub fn has_left(&self) -> bool {
-        probation::has_left(&self.node.status())
+        split_brain::has_left(&self.node.status())
     }
 
     /// Sets the zone in which this pod runs.

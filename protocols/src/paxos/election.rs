@@ -82,14 +82,14 @@ impl Replica {
 
     /// How long a follower waits for its leader, a leader for a majority, or a candidate for progress.
     pub(super) fn election_timeout(&self, now: Time) -> Span {
-        self.patience.wait(now, self.config.timing.election_timeout)
+        self.election_timeout.wait(now, self.config.timing.election_timeout)
     }
 
     /// Sets a lower bound for the election timeout, for as long as disks are slow. The bound also applies to a timer
     /// that is already running, since a pod learns that a sync was slow only when the sync has ended.
     pub fn set_election_timeout_min(&mut self, now: Time, timeout_min: Span) {
         let before = self.election_timeout(now);
-        self.patience.wait_min = timeout_min;
+        self.election_timeout.wait_min = timeout_min;
         let after = self.election_timeout(now);
         let expires_at = match &mut self.role {
             Role::Follower if !self.suspect => &mut self.stand_at,
@@ -137,7 +137,7 @@ impl Replica {
     pub(super) fn pre_vote(&mut self, now: Time) {
         debug_assert!(self.is_member(), "only a member starts an election");
         if matches!(self.role, Role::Follower) && !self.suspect {
-            self.patience.lose(now, self.config.timing.election_timeout);
+            self.election_timeout.note_expiry(now, self.config.timing.election_timeout);
         }
         self.leader = None;
         self.stand_at = now + self.config.timing.heartbeat + self.stagger();
@@ -360,7 +360,7 @@ impl Replica {
     pub(super) fn tick_candidate(&mut self, now: Time) {
         let Role::Candidate(candidate) = &self.role else { return };
         if now >= candidate.gives_up_at {
-            self.patience.lose(now, self.config.timing.election_timeout);
+            self.election_timeout.note_expiry(now, self.config.timing.election_timeout);
             self.step_down(now);
             self.stand_soon(now);
         } else if now >= candidate.resend_at {

@@ -114,7 +114,7 @@ impl Replica {
 
     /// How long a working peer may take to acknowledge an entry.
     fn acknowledgement_timeout(&self) -> Span {
-        self.config.timing.election_timeout.max(self.patience.wait_min)
+        self.config.timing.election_timeout.max(self.election_timeout.wait_min)
     }
 
     fn keep_leadership(&mut self) {

@@ -341,7 +341,7 @@ impl Replica {
         let is_heard = |member| self.of_voter(member, true, |peer| now.since(peer.heard_at) < timeout);
         if !self.log.members().is_quorum(is_heard) {
             // No quorum answers. Step down, or heartbeats that still get through would prevent a new election.
-            self.patience.lose(now, self.config.timing.election_timeout);
+            self.election_timeout.note_expiry(now, self.config.timing.election_timeout);
             self.step_down(now);
             self.leader = None;
             self.stand_soon(now);

@@ -64,9 +64,9 @@ pub use log::HISTORY_BYTES_MAX;
 pub use message::{Body, Durable, Effects, Entry, Event, Message, PreVoted, Prefix, Record};
 pub use quorum_reads::{ReadState, Verdict, judge, judge_among};
 
+use crate::election_timeout::ElectionTimeout;
 use crate::ids::{Ballot, Member, PodId, Shard};
 use crate::members::Members;
-use crate::patience::Patience;
 use crate::time::{ShardTime, Span, Time};
 use acceptor::{Arriving, Proposal};
 use election::{Candidate, Shown};
@@ -192,7 +192,7 @@ pub struct Replica {
     /// accepts the offer once they are a majority.
     reached: Option<Vec<PodId>>,
     tickets: u64,
-    patience: Patience,
+    election_timeout: ElectionTimeout,
     quiet: Quiet,
     /// The output of the last step. The caller drains it before the next step.
     pub out: Effects,
@@ -240,7 +240,7 @@ impl Replica {
             polls: 0,
             reached: None,
             tickets: 0,
-            patience: Patience::default(),
+            election_timeout: ElectionTimeout::default(),
             quiet: Quiet::default(),
             out: Effects::new(),
             config,

@@ -14,8 +14,8 @@ use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode, Uri};
 use kassa_api::problem::{Code, PROBLEM_JSON, Problem};
 use kassa_client::Token;
+use kassa_client::demo::{Demo, Fault};
 use kassa_client::http::{ANSWER_WAIT_MAX, Connection, Request, Target};
-use kassa_client::trial::{Fault, Trial};
 use kassa_server::config::Config;
 use kassa_server::operator::report::Report;
 use kassa_server::operator::{Guard, console};
@@ -33,7 +33,7 @@ struct Local {
     /// The operators' port of pod 0.
     first_port: u16,
     token: Option<Token>,
-    trial: Arc<Trial>,
+    demo: Arc<Demo>,
 }
 
 /// Serves the console from now on. `first_port` and `config` are the operators' port and the configuration of pod 0.
@@ -41,15 +41,15 @@ pub async fn start(
     first_port: u16,
     config: &Config,
     token: Option<Token>,
-    trial: Arc<Trial>,
+    demo: Arc<Demo>,
 ) -> anyhow::Result<()> {
     let port = console_port(first_port);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
         .await
         .with_context(|| format!("port {port}, for the console"))?;
-    let local = Arc::new(Local { first_port, token, trial });
+    let local = Arc::new(Local { first_port, token, demo });
     let admit =
-        |customers| post(async move |State(local): State<Arc<Local>>| local.trial.clone().admit(customers));
+        |customers| post(async move |State(local): State<Arc<Local>>| local.demo.clone().admit(customers));
     let routes = console::routes(local.clone())
         .route("/try/customers/start", admit(true))
         .route("/try/customers/stop", admit(false))
@@ -70,15 +70,15 @@ impl Local {
 impl console::Source for Local {
     async fn reports(&self, seconds: u64) -> Vec<Report> {
         let path = &format!("/report/{seconds}");
-        let asked = (0..).zip(&self.trial.pods).map(|(pod, remote)| async move {
+        let asked = (0..).zip(&self.demo.pods).map(|(pod, remote)| async move {
             let target = remote.is_running().await.then(|| self.operators(pod))?;
             serde_json::from_str(&target.get(path, REPORT_WAIT).await.ok()?.body).ok()
         });
         join_all(asked.collect::<Vec<_>>()).await.into_iter().flatten().collect()
     }
 
-    fn trial(&self) -> Value {
-        json!(*self.trial.state())
+    fn demo(&self) -> Value {
+        json!(*self.demo.state())
     }
 }
 
@@ -93,7 +93,7 @@ async fn cause(
         )
     };
     let Path((fault, pod)) = path.map_err(wrong)?;
-    let is_caused = local.trial.clone().cause(pod, fault).await;
+    let is_caused = local.demo.clone().cause(pod, fault).await;
     is_caused.then_some(()).ok_or_else(|| {
         Problem::new(Code::PodNotFound, format!("pod {pod} does not run, or has a fault already"))
     })

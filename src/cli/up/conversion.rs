@@ -19,7 +19,7 @@ use kassa_maintenance::data::layout::{self, KEPT};
 use kassa_maintenance::data::workspace::{OUTPUT, Workspace, rename};
 use kassa_maintenance::data::{CONVERTING, LAYOUT, is_half_converted, is_pod_name};
 use kassa_runtime::failpoint;
-use kassa_storage::litter;
+use kassa_storage::junk_files;
 use kassa_terminal::exit::say;
 use kassa_terminal::fail;
 use std::fs;
@@ -119,7 +119,9 @@ fn exchange(data: &Path) -> anyhow::Result<()> {
 }
 
 fn move_pods(from: &Path, to: &Path, after_each: impl Fn()) -> io::Result<()> {
-    for name in litter::entries(from)?.iter().map(fs::DirEntry::file_name).filter(|name| is_pod_name(name)) {
+    for name in
+        junk_files::entries(from)?.iter().map(fs::DirEntry::file_name).filter(|name| is_pod_name(name))
+    {
         rename(&from.join(&name), &to.join(&name))?;
         after_each();
     }

@@ -15,7 +15,7 @@ pub use salvage::SalvagedLog;
 use crate::background::Background;
 use crate::durable;
 use crate::error::{CommitError, OpenError};
-use crate::litter;
+use crate::junk_files;
 use crate::marker::{self, Marker};
 use crate::report::{Report, ShardReport};
 use crate::store::{self, Options};
@@ -121,7 +121,7 @@ fn segment_of(offset: u64) -> usize {
 
 /// Whether `dir` is empty, apart from the files that an interrupted creation of a log leaves.
 fn is_unused(dir: &Path) -> io::Result<bool> {
-    litter::entries(dir)?.iter().try_fold(true, |unused, entry| {
+    junk_files::entries(dir)?.iter().try_fold(true, |unused, entry| {
         let is_empty_log = entry.file_name() == FILE && entry.metadata()?.len() == 0;
         Ok(unused && (is_empty_log || entry.file_name() == marker::TEMPORARY))
     })

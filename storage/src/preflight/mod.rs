@@ -25,7 +25,7 @@ pub use tree::TableFile;
 use crate::error::{Damage, OpenError};
 use crate::failpoint;
 use crate::filter::saved::Saved;
-use crate::litter::is_litter;
+use crate::junk_files::is_junk;
 use crate::marker::{Marker, journal_number};
 use crate::record::{META_ID, RECORDS_ID};
 use file::Window;
@@ -179,7 +179,7 @@ pub fn rename_false_journals(dir: &Path) -> Result<(), OpenError> {
     for entry in fs::read_dir(dir).map_err(OpenError::io(dir))? {
         let entry = entry.map_err(OpenError::io(dir))?;
         let path = entry.path();
-        if is_litter(&entry.file_name()) && path.extension().is_some_and(|it| it == "jnl") {
+        if is_junk(&entry.file_name()) && path.extension().is_some_and(|it| it == "jnl") {
             fs::rename(&path, path.with_extension("jnl-attributes")).map_err(OpenError::io(&path))?;
         }
     }

@@ -13,7 +13,7 @@ use super::Files;
 use super::file::Window;
 use super::journal::{u32_at, u64_at};
 use crate::error::{Damage, OpenError};
-use crate::litter::is_litter;
+use crate::junk_files::is_junk;
 use std::cmp::Reverse;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -282,7 +282,7 @@ pub fn check_folders(keyspaces: &Path, ids: &[u64]) -> Result<(), OpenError> {
         let name = entry.file_name();
         if ids.iter().any(|id| name == *id.to_string()) {
             check_table_names(&entry.path().join("tables"))?;
-        } else if !is_litter(&name) {
+        } else if !is_junk(&name) {
             return Err(Damage::new(&entry.path(), 0, "it does not belong here").into());
         } else if entry.path().is_dir() {
             return Err(OpenError::Stray { path: entry.path() });

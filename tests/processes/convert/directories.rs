@@ -42,24 +42,24 @@ fn up_runs_on_a_new_volume_and_fresh_spares_the_files_of_others() {
 }
 
 /// What macOS leaves when a directory is looked at, and packed with `tar`.
-fn litter(shop: &Fixture) {
+fn add_junk(shop: &Fixture) {
     for file in shop.files("data").keys() {
         let (dir, name) = (file.parent().unwrap(), file.file_name().unwrap());
-        for litter in dir
+        for junk in dir
             .ancestors()
             .map(|dir| dir.join(".DS_Store"))
             .chain([dir.join(format!("._{}", name.display()))])
         {
-            shop.write(&format!("data/{}", litter.display()), "attributes");
+            shop.write(&format!("data/{}", junk.display()), "attributes");
         }
     }
     fs::create_dir(shop.path("data/pod-0/stock/lost+found")).unwrap();
 }
 
 #[test]
-fn litter_in_the_stores_is_no_damage() {
+fn junk_in_the_stores_is_no_damage() {
     let shop = Fixture::unpack("502ec2a/checkpoints");
-    litter(&shop);
+    add_junk(&shop);
     shop.run("check data").expect(0, "whole");
     shop.run("recover data --into new").expect(0, "Next:");
     shop.expect_answers(&shop.up("data", "--no-restart"));
@@ -70,12 +70,12 @@ fn litter_in_the_stores_is_no_damage() {
         .expect(3, "tables/Thumbs.db is no file of kassa, and keeps its store from opening: move it away");
 
     let old = Fixture::unpack("e732328/checkpoints");
-    litter(&old);
+    add_junk(&old);
     old.run("convert data --into new").expect(0, "Old and new agree");
 }
 
 #[test]
-fn a_new_pod_starts_on_volumes_with_litter() {
+fn a_new_pod_starts_on_volumes_with_junk() {
     let shop = Fixture::empty();
     shop.write("data/cluster.toml", "# Made by `kassa up`\npods = 1\n");
     for store in ["journal", "order", "stock", "payment"] {
@@ -85,7 +85,7 @@ fn a_new_pod_starts_on_volumes_with_litter() {
 }
 
 #[test]
-fn litter_among_tokens_is_no_token() {
+fn junk_among_tokens_is_no_token() {
     let shop = Fixture::empty();
     shop.run("token --dir tokens new --right shop --name shop").expect(0, "");
     shop.write("tokens/._shop.token", "attributes");

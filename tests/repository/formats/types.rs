@@ -254,12 +254,12 @@ pub const UNLISTED: &[&str] = &[
     "kassa_api::v1::containers::Pairs",
     "kassa_api::v1::currencies::IsoCurrency",
     // The console's demo reads the feed as any client does, and takes the name of a fault from a path.
-    "kassa_client::trial::Fault",
-    "kassa_client::trial::books::Account",
-    "kassa_client::trial::books::Entry",
-    "kassa_client::trial::books::OrderName",
-    "kassa_client::trial::demo::Event",
-    "kassa_client::trial::demo::Page",
+    "kassa_client::demo::Fault",
+    "kassa_client::demo::books::Account",
+    "kassa_client::demo::books::Entry",
+    "kassa_client::demo::books::OrderName",
+    "kassa_client::demo::customers::Event",
+    "kassa_client::demo::customers::Page",
     // Two fields of the answer to `POST /replace`, which tests/processes/faults reads.
     "kassa::cli::replace::NewDisk",
     // One field of `Report`, which is listed.

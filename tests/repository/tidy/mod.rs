@@ -219,7 +219,7 @@ fn the_node_only_puts_its_parts_together() {
         "Router",
         "Wal",
         "RollbackCheck",
-        "Pace",
+        "FailureDetector",
     ];
     for name in parts.into_iter().chain([
         "Readiness",

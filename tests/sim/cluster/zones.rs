@@ -13,8 +13,8 @@ use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op};
 use kassa_contract::status::{PlanStatus, ShardStatus};
-use kassa_protocols::attendance::Attendance;
 use kassa_protocols::ids::OpId;
+use kassa_protocols::startup_quorum::StartupQuorum;
 use kassa_protocols::time::Span;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -192,11 +192,11 @@ impl World {
         let voters = |of: usize| self.pods[of].named_voters().into_iter().collect();
         let others = (0..self.pods.len()).filter(|&other| other != pod);
         let peers = others.clone().map(pod_id).collect();
-        let mut attendance = Attendance::new(pod_id(pod), voters(pod), peers, self.scenario.replicas());
+        let mut quorum = StartupQuorum::new(pod_id(pod), voters(pod), peers, self.scenario.replicas());
         for other in others.filter(|&other| self.answers(pod, other)) {
-            attendance.hear(pod_id(other), voters(other), true);
+            quorum.hear(pod_id(other), voters(other), true);
         }
-        attendance.has_majority()
+        quorum.has_majority()
     }
 
     /// Runs until `holds` is true, and returns whether that happens in time.

@@ -11,11 +11,12 @@
 //! | [`repeat`] | repeats a shop's request until its outcome is known |
 //! | [`status`], [`operate`] | ask pods for their state, and send the commands of operators |
 //! | [`books`] | reads the ledger, for audits, reports and backups |
-//! | [`trial`] | the demo in the console of `kassa up`: customers who buy while pods fail |
+//! | [`demo`] | the demo in the console of `kassa up`: customers who buy while pods fail |
 //! | [`csv`], [`progress`] | the columns of exported files, and progress bars |
 
 pub mod books;
 pub mod csv;
+pub mod demo;
 pub mod http;
 pub mod operate;
 pub mod place;
@@ -23,7 +24,6 @@ pub mod progress;
 pub mod repeat;
 pub mod status;
 mod token;
-pub mod trial;
 
 pub use http::Target;
 pub use token::Token;

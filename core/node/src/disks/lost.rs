@@ -15,7 +15,7 @@
 //! Time only decides when a replacement is proposed. The cluster group's log decides the result, as for `kassa replace`.
 
 use super::DiskRegistry;
-use crate::health::Pace;
+use crate::health::FailureDetector;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_contract::request::NotReplaced;
@@ -80,7 +80,7 @@ impl DiskRegistry {
         now: Time,
         mut waiting: BTreeMap<PodId, Waiting>,
         shards: &mut Shards,
-        pace: &Pace,
+        detector: &FailureDetector,
         out: &mut RoundBuffer,
     ) {
         // Skip pods whose disk was just accepted: the runtime still reports them as waiting for a while.
@@ -91,7 +91,7 @@ impl DiskRegistry {
         let newcomer = waiting.iter().find(|(pod, _)| is_new(**pod)).map(|(&pod, it)| (pod, it.disk));
         waiting.retain(|&pod, _| plan.holds(pod));
         let linked = plan.pods().into_iter().filter(|&pod| out.is_up(pod));
-        let connected: BTreeSet<PodId> = linked.chain(pace.linked_to_others(now)).collect_tree();
+        let connected: BTreeSet<PodId> = linked.chain(detector.linked_to_others(now)).collect_tree();
         let empty = waiting.keys().copied().filter(|pod| !connected.contains(pod)).collect_tree();
         self.survey.ask(now, empty, shards, out);
         let by_members = &|pod| self.survey.judge(pod, shards);

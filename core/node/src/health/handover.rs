@@ -1,6 +1,6 @@
 //! Moves leaderships away from a pod that is slow, drained or stopping.
 
-use super::pace::Pace;
+use super::failure_detector::FailureDetector;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_protocols::ids::PodId;
@@ -10,23 +10,24 @@ use kassa_protocols::ids::PodId;
 /// The preferred leader is the first healthy pod that the plan lists for the shard. If the cluster is configured to gather all
 /// leaders on one pod, the lowest-numbered healthy pod is preferred instead. The preferred pod takes over once it has been
 /// healthy for a while. A leader hands over at once if another replica is healthier, or if the plan moves the shard off its pod.
-pub fn prefer_leaders(pace: &Pace, shards: &mut Shards) {
+pub fn prefer_leaders(detector: &FailureDetector, shards: &mut Shards) {
     for group in shards.groups_mut() {
         let wanted = &group.holding().wanted;
         let leaves = !wanted.contains(&group.replica().member().pod);
-        let mut pods: Vec<PodId> = if leaves { wanted.clone() } else { pace.successors(wanted).collect() };
+        let mut pods: Vec<PodId> =
+            if leaves { wanted.clone() } else { detector.successors(wanted).collect() };
         let is_urgent = !pods.is_empty();
-        if !is_urgent || pace.is_gathered() && !leaves {
-            pods = pace.preferred(wanted);
+        if !is_urgent || detector.is_gathered() && !leaves {
+            pods = detector.preferred(wanted);
         }
         group.replica_mut().prefer(pods, is_urgent);
     }
 }
 
 /// Whether the handover is finished: each shard is led by another pod, or has no pod that could take over.
-pub fn is_done(pace: &Pace, shards: &Shards, out: &RoundBuffer) -> bool {
+pub fn is_done(detector: &FailureDetector, shards: &Shards, out: &RoundBuffer) -> bool {
     shards.groups().all(|group| {
         group.replica().leader().is_some_and(|leader| leader != group.replica().member().pod)
-            || !pace.successors(&group.holding().wanted).any(|pod| out.is_up(pod))
+            || !detector.successors(&group.holding().wanted).any(|pod| out.is_up(pod))
     })
 }

@@ -6,7 +6,7 @@
 //!
 //! Only syncs that have ended and pings that were answered count. Otherwise a disk that hangs would extend its own time-out.
 
-use super::pace::Pace;
+use super::failure_detector::FailureDetector;
 use crate::config::Timing;
 use crate::shards::Shards;
 use crate::wal::{SyncDelays, timeout_for};
@@ -43,12 +43,12 @@ impl Timeouts {
         now: Time,
         timing: &Timing,
         syncs: &SyncDelays,
-        pace: &Pace,
+        detector: &FailureDetector,
         shards: &mut Shards,
     ) {
         self.adjust_at = now + timing.heartbeat;
         let own = syncs.longest(now);
-        let longest = pace.slowest_answers().map(|(_, answer)| answer).fold(own, Span::max);
+        let longest = detector.slowest_answers().map(|(_, answer)| answer).fold(own, Span::max);
         let were_stretched =
             std::mem::replace(&mut self.are_stretched, timeout_for(longest) > timing.election);
         self.are_elections_slow = false;
@@ -56,7 +56,7 @@ impl Timeouts {
             return;
         }
         for replica in shards.groups_mut().map(|group| group.replica_mut()) {
-            let delay = majority_delay(replica, pace).unwrap_or_default().max(own);
+            let delay = majority_delay(replica, detector).unwrap_or_default().max(own);
             replica.set_election_timeout_min(now, timeout_for(delay));
             self.are_elections_slow |= delay >= ELECTIONS_SLOW_FROM;
         }
@@ -64,9 +64,9 @@ impl Timeouts {
 }
 
 /// How long the fastest peers take to answer that form a quorum with `replica`. `None` if too few are connected.
-fn majority_delay(replica: &Replica, pace: &Pace) -> Option<Span> {
+fn majority_delay(replica: &Replica, detector: &FailureDetector) -> Option<Span> {
     let members = replica.members();
-    let of_members = pace.slowest_answers().filter(|(pod, _)| members.has_pod(*pod));
+    let of_members = detector.slowest_answers().filter(|(pod, _)| members.has_pod(*pod));
     let delays: SmallVec<[(PodId, Span); 8]> = of_members.chain([(replica.member().pod, Span(0))]).collect();
     let answers_within = |pod, limit| delays.iter().any(|&(of, delay)| of == pod && delay <= limit);
     let limits = delays.iter().map(|&(_, delay)| delay);

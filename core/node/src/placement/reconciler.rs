@@ -9,7 +9,7 @@
 
 use crate::disks::DiskRegistry;
 use crate::group::Replicated;
-use crate::health::Pace;
+use crate::health::FailureDetector;
 use crate::io::message::Message;
 use crate::io::{RoundBuffer, Routes};
 use crate::shards::Shards;
@@ -81,12 +81,12 @@ impl Reconciler {
         is_new
     }
 
-    pub fn tick(&mut self, now: Time, pod: &mut Replicas, pace: &Pace) {
+    pub fn tick(&mut self, now: Time, pod: &mut Replicas, detector: &FailureDetector) {
         if now < self.next_at && !self.hurries {
             return;
         }
         self.next_at = now + if pod.shards.plan().is_moving(|_| true) { EVERY_MOVING } else { EVERY };
-        if let Some(command) = self.plan_move(now, pod.shards, pace, pod.out) {
+        if let Some(command) = self.plan_move(now, pod.shards, detector, pod.out) {
             pod.shards.submit_to_cluster(command);
         }
         pod.begin_missing(now);
@@ -98,7 +98,13 @@ impl Reconciler {
 
     /// The command that starts the next move of a shard, if this pod leads the cluster group and a move is due. Only a few shards
     /// move at a time, so that customers notice little.
-    fn plan_move(&mut self, now: Time, shards: &Shards, pace: &Pace, out: &RoundBuffer) -> Option<Command> {
+    fn plan_move(
+        &mut self,
+        now: Time,
+        shards: &Shards,
+        detector: &FailureDetector,
+        out: &RoundBuffer,
+    ) -> Option<Command> {
         let (plan, (version, at)) = (shards.plan(), self.planned);
         let is_up = |pod| out.is_up(pod);
         let has_waited = now.since(at) >= if plan.is_moving(is_up) { MOVE_ALONE } else { PLAN_AGAIN };
@@ -108,12 +114,12 @@ impl Reconciler {
             return None;
         }
         // Move no shard to a stopping pod, whose disk may be deleted with it.
-        let stays = |pod| is_up(pod) && !pace.stops(pod);
+        let stays = |pod| is_up(pod) && !detector.stops(pod);
         let late = self.schedule.late(now, self.resize_aim);
         let next = if has_waited {
             plan.next_move(stays)
         } else {
-            plan.next_paced_move(is_up, stays, &late, pace.is_gathered())
+            plan.next_paced_move(is_up, stays, &late, detector.is_gathered())
         };
         self.planned = (plan.version, if has_waited || next.is_some() { now } else { at });
         next.map(|(shard, wanted)| Command::Place { shard, wanted })

@@ -118,13 +118,13 @@ impl Node {
     /// Whether this pod, which is to stop, has given away all shards that another pod can lead.
     #[must_use]
     pub fn has_handed_over(&self) -> bool {
-        handover::is_done(&self.pace, &self.shards, &self.out)
+        handover::is_done(&self.detector, &self.shards, &self.out)
     }
 
     /// Whether this pod should turn clients away, because other pods would answer much sooner.
     #[must_use]
     pub fn refuses_clients(&self, now: Time) -> bool {
-        self.pace.lagging().contains(&self.config.me)
+        self.detector.lagging().contains(&self.config.me)
             || self.readiness.may_have_backlog(now, &self.shards)
             || self.readiness.applies_backlog(&self.shards)
     }
@@ -132,7 +132,7 @@ impl Node {
     /// Whether the pod is idle: its shards have stopped their heartbeats, and it has had no recent requests.
     #[must_use]
     pub const fn is_resting(&self) -> bool {
-        self.rest.is_resting()
+        self.quiescence.is_resting()
     }
 
     #[must_use]
@@ -168,9 +168,9 @@ impl Node {
         let deciding = members.unwrap_or_default().iter().map(|member| member.pod.0).collect();
         Status {
             pod: me.0,
-            aside: self.pace.lagging().contains(&me),
-            lagging: self.pace.lagging().iter().map(|pod| pod.0).collect(),
-            drained: self.pace.duty(me) == Duty::Drained,
+            aside: self.detector.lagging().contains(&me),
+            lagging: self.detector.lagging().iter().map(|pod| pod.0).collect(),
+            drained: self.detector.duty(me) == Duty::Drained,
             not_ready: self.not_ready(),
             peers: self.peers().into_iter().map(|pod| PeerStatus { pod: pod.0, up: is_up(pod) }).collect(),
             requests: self.router.waiting().0 as u64,
@@ -188,7 +188,7 @@ impl Node {
 
     /// Why no clients should be sent here, one reason a line.
     fn not_ready(&self) -> Vec<String> {
-        let stopping = self.pace.is_stopping().then(|| "this pod is stopping".to_owned());
+        let stopping = self.detector.is_stopping().then(|| "this pod is stopping".to_owned());
         let unknown = self.peers().into_iter().find(|pod| pod.0 >= self.config.pods_max).map(|PodId(pod)| {
             format!("pod {pod} belongs to the cluster, and this pod has no address of it: add it to `peers`")
         });
@@ -221,8 +221,8 @@ impl Node {
             oldest_reservation: now.since(participants().filter_map(|it| it.held().1).fold(now, Time::min)),
             waiting: participants().map(|it| it.waiting() as u64).sum(),
             lag,
-            round_trips: self.pace.round_trips().collect_tree(),
-            told_to_stop: self.pace.told_to_stop(&self.out),
+            round_trips: self.detector.round_trips().collect_tree(),
+            told_to_stop: self.detector.told_to_stop(&self.out),
             may_keep_ledger: self.config.commit == Commit::Reserve,
             ledger_bytes: self.shards.ledger_bytes(),
             ledger_lead: self.shards.ledger_lead(now),

@@ -6,7 +6,7 @@ mod start;
 use crate::config::Config;
 use crate::disks::{DiskRegistry, Refills, Survey};
 use crate::health::handover::prefer_leaders;
-use crate::health::{Pace, Readiness, Rest, Timeouts};
+use crate::health::{FailureDetector, Quiescence, Readiness, Timeouts};
 use crate::io::RoundBuffer;
 use crate::io::message::{Duty, Message};
 use crate::placement::{Receiving, Reconciler, Replicas, Sending};
@@ -30,8 +30,8 @@ pub struct Node {
     router: Router,
     wal: Wal,
     rollback: RollbackCheck,
-    pace: Pace,
-    rest: Rest,
+    detector: FailureDetector,
+    quiescence: Quiescence,
     timeouts: Timeouts,
     readiness: Readiness,
     disks: DiskRegistry,
@@ -47,7 +47,7 @@ impl Node {
         if !self.wake(now) {
             return;
         }
-        self.rest.note_input(now, &input, &mut self.pace);
+        self.quiescence.note_input(now, &input, &mut self.detector);
         match input {
             Input::Request { client, request, deadline } => {
                 self.route(now, |router, pod| router.handle_request(pod, client, request, deadline));
@@ -58,7 +58,7 @@ impl Node {
             }
             Input::Link { peer, up } => self.handle_link(now, peer, up),
             Input::Waiting(waiting) => {
-                self.disks.handle_waiting(now, waiting, &mut self.shards, &self.pace, &mut self.out)
+                self.disks.handle_waiting(now, waiting, &mut self.shards, &self.detector, &mut self.out)
             }
             Input::Raise { level, marked } => self.raise_level(level, &marked),
             Input::Written(position) => self.wal.handle_written(position),
@@ -66,9 +66,9 @@ impl Node {
                 self.shards.handle_clock(now, self.config.me, Some(wall), LedgerTime(0))
             }
             Input::Read { to, response } => self.out.send_or_relay(to, *response),
-            Input::HandOver => self.pace.announce(now, Duty::Stopping),
-            Input::Drain(true) => self.pace.announce(now, Duty::Drained),
-            Input::Drain(false) => self.pace.announce(now, Duty::Full),
+            Input::HandOver => self.detector.announce(now, Duty::Stopping),
+            Input::Drain(true) => self.detector.announce(now, Duty::Drained),
+            Input::Drain(false) => self.detector.announce(now, Duty::Full),
         }
         self.run_to_rest(now);
     }
@@ -80,22 +80,22 @@ impl Node {
         }
         let has_clients = self.router.waiting().0 > 0;
         if has_clients {
-            self.rest.note_client(now, &mut self.pace);
+            self.quiescence.note_client(now, &mut self.detector);
         }
-        if now >= self.pace.next_wakeup() {
+        if now >= self.detector.next_wakeup() {
             let peers = |shards: &Shards, out: &RoundBuffer| self.disks.peers(shards.plan(), out);
-            self.rest.judge(now, &mut self.pace, &mut self.shards, &mut self.out, peers);
+            self.quiescence.judge(now, &mut self.detector, &mut self.shards, &mut self.out, peers);
         }
-        if self.pace.tick(now, self.rest.watch(has_clients), &mut self.out) {
-            prefer_leaders(&self.pace, &mut self.shards);
+        if self.detector.tick(now, self.quiescence.watch(has_clients), &mut self.out) {
+            prefer_leaders(&self.detector, &mut self.shards);
         }
-        if self.rest.is_asleep(now) {
+        if self.quiescence.is_asleep(now) {
             return;
         }
         self.shards.tick(now, self.router.routes(), &mut self.out);
         self.sending.tick(now, &mut self.shards, &mut self.out);
         self.readiness.tick(&self.shards);
-        self.place(|reconciler, replicas, pace| reconciler.tick(now, replicas, pace));
+        self.place(|reconciler, replicas, detector| reconciler.tick(now, replicas, detector));
         self.refills.tick(now, &self.shards, &self.disks, self.router.routes(), &mut self.out);
         self.run_to_rest(now);
         self.route(now, Router::tick);
@@ -105,13 +105,15 @@ impl Node {
     /// When `tick` has something to do.
     #[must_use]
     pub fn next_wakeup(&self) -> Time {
-        let shards = self.rest.asleep_until().unwrap_or_else(|| shards_wakeup(&self.shards, &self.refills));
-        shards.min(self.pace.next_wakeup()).min(self.router.next_wakeup())
+        let shards =
+            self.quiescence.asleep_until().unwrap_or_else(|| shards_wakeup(&self.shards, &self.refills));
+        shards.min(self.detector.next_wakeup()).min(self.router.next_wakeup())
     }
 
     /// Ends the round, and returns its effects. The node keeps the messages that depend on the disk until [`Self::release`].
     pub fn end_round(&mut self, now: Time) -> Round {
-        let mut round = if self.rest.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
+        let mut round =
+            if self.quiescence.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
         self.wal.gate_mut().hold(now, round.commit.as_ref(), std::mem::take(&mut round.late));
         self.complete_frames(now, &mut round.early);
         round
@@ -161,7 +163,7 @@ impl Node {
         }
         self.out.send_batches(self.level() >= Level::CHECKOUT_BATCHES);
         let commit = self.wal.commit(now, &mut self.shards, &mut self.rollback, &mut self.out);
-        self.rest.fall_asleep(now, &self.shards, || shards_wakeup(&self.shards, &self.refills));
+        self.quiescence.fall_asleep(now, &self.shards, || shards_wakeup(&self.shards, &self.refills));
         Round { commit, ..self.out.drain() }
     }
 
@@ -180,7 +182,7 @@ impl Node {
                 now,
                 &self.config.timing,
                 self.wal.gate().delays(),
-                &self.pace,
+                &self.detector,
                 &mut self.shards,
             );
         }
@@ -191,9 +193,9 @@ impl Node {
         step(&mut self.router, &mut RouterEnv { now, shards: &self.shards, out: &mut self.out });
     }
 
-    fn place<R>(&mut self, step: impl FnOnce(&mut Reconciler, &mut Replicas, &Pace) -> R) -> R {
-        let Self { shards, disks, router, wal, out, reconciler, pace, .. } = self;
-        step(reconciler, &mut Replicas { shards, disks, routes: router.routes_mut(), wal, out }, pace)
+    fn place<R>(&mut self, step: impl FnOnce(&mut Reconciler, &mut Replicas, &FailureDetector) -> R) -> R {
+        let Self { shards, disks, router, wal, out, reconciler, detector, .. } = self;
+        step(reconciler, &mut Replicas { shards, disks, routes: router.routes_mut(), wal, out }, detector)
     }
 
     /// Proposes `level`, if this pod leads the cluster group and the disk of every pod is among the `marked` ones. A disk is
@@ -217,7 +219,7 @@ impl Node {
         }
         self.sending.forget(now, peer, &mut self.shards);
         self.receiving.link(peer, up, &mut self.out);
-        self.pace.link(now, peer);
+        self.detector.link(now, peer);
         self.shards.link(now, peer, up, &mut self.out);
         self.settle(now);
         if up {
@@ -297,15 +299,15 @@ impl Node {
             Relay { to, from: origin, .. } if from != origin || !out.is_up(to) => {}
             Relay { to, .. } => out.send_before_sync(to, message),
             Ping { sent, waits, duty } => {
-                self.pace.handle_ping(now, from, waits, duty);
+                self.detector.handle_ping(now, from, waits, duty);
                 out.send_after_sync(from, Pong(sent));
             }
-            Pong(sent) => self.pace.handle_pong(now, from, sent),
+            Pong(sent) => self.detector.handle_pong(now, from, sent),
             // A peer reports that `pod` does not answer pings. Idle shards here must then resume their heartbeats, in case `pod`
             // was their leader. Ignore the report if `pod` is not connected: the heartbeats run anyway then, and this pod could
             // not ping `pod` to learn that it answers again.
             Silent(pod) if !out.is_up(pod) => {}
-            Silent(pod) => self.pace.handle_silent(now, pod),
+            Silent(pod) => self.detector.handle_silent(now, pod),
             Timelines(theirs) => {
                 self.rollback.compare(from, &theirs);
                 self.rollback.learn(&theirs, |pod| self.disks.of(pod));
@@ -335,7 +337,10 @@ impl Node {
                 || self.readiness.applies_backlog(&self.shards)
                 || self.timeouts.are_elections_slow() && may_stay()
         };
-        if matches!(message, paxos::Message::Offer(_)) && self.pace.unfitness(from) == 0 && would_hold_up() {
+        if matches!(message, paxos::Message::Offer(_))
+            && self.detector.unfitness(from) == 0
+            && would_hold_up()
+        {
             return;
         }
         if let Some(group) =
@@ -398,7 +403,7 @@ impl Node {
             return;
         }
         self.wal.checkpoint_now(Shard::CLUSTER);
-        self.pace.follow(now, &self.peers(), false);
+        self.detector.follow(now, &self.peers(), false);
         for pod in replaced {
             self.refills.note(pod, None);
             self.rollback.forget(pod);
@@ -418,9 +423,9 @@ impl Node {
             self.receiving.forget(shard);
             self.readiness.forget(shard);
         }
-        self.pace.follow(now, &self.peers(), self.shards.plan().is_moving(|pod| self.out.is_up(pod)));
-        self.pace.follow_modules(&self.shards.plan().pods_by_module());
-        prefer_leaders(&self.pace, &mut self.shards);
+        self.detector.follow(now, &self.peers(), self.shards.plan().is_moving(|pod| self.out.is_up(pod)));
+        self.detector.follow_modules(&self.shards.plan().pods_by_module());
+        prefer_leaders(&self.detector, &mut self.shards);
         self.shards.touch_all();
     }
 }

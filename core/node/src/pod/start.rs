@@ -1,8 +1,8 @@
 //! How a pod starts: from its checkpoints, then its log, and then what its peers know of its disk.
 
 use super::{
-    DiskRegistry, Node, Pace, Readiness, Receiving, Reconciler, Refills, Rest, RollbackCheck, RoundBuffer,
-    Router, Sending, Shards, Timeouts, Wal,
+    DiskRegistry, FailureDetector, Node, Quiescence, Readiness, Receiving, Reconciler, Refills,
+    RollbackCheck, RoundBuffer, Router, Sending, Shards, Timeouts, Wal,
 };
 use crate::config::{Config, Setup};
 use crate::wal::log::LogError;
@@ -25,8 +25,8 @@ impl Node {
             router,
             wal: Wal::new(config.limits, tables),
             rollback: RollbackCheck::new(me, disks.of(me), tables.as_ref()),
-            pace: Pace::new(me, &config.pods, config.timing.heartbeat, config.gathered, now),
-            rest: Rest::new(config.timing.quiet_after, now),
+            detector: FailureDetector::new(me, &config.pods, config.timing.heartbeat, config.gathered, now),
+            quiescence: Quiescence::new(config.timing.quiet_after, now),
             timeouts: Timeouts::default(),
             readiness: Readiness::default(),
             refills: Refills::new(&disks, now),
@@ -37,7 +37,7 @@ impl Node {
             config,
         };
         node.place(|_, replicas, _| replicas.open(now));
-        node.pace.follow_modules(&node.shards.plan().pods_by_module());
+        node.detector.follow_modules(&node.shards.plan().pods_by_module());
         node.readiness.start(now);
         node.readiness.fall_behind(&node.shards);
         node

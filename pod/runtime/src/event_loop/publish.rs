@@ -2,7 +2,7 @@
 
 use super::{ALLOCATIONS, EventLoop};
 use crate::metrics::PodMetrics;
-use crate::{probation, version};
+use crate::{split_brain, version};
 use kassa_contract::ledger::Origin;
 use kassa_contract::status::{Cost, LinkStatus, RefusedStatus, Status};
 use kassa_fabric::identity::Identity;
@@ -37,7 +37,7 @@ impl EventLoop {
         self.mark(self.node.level());
         self.judge_foreign_peers();
         let status = self.status();
-        self.links.say_left(probation::has_left(&status));
+        self.links.say_left(split_brain::has_left(&status));
         self.event_log.log_changes(&status);
         if self.event_log.readiness_changed(&status) {
             self.handle.readiness().publish(status.not_ready.clone());

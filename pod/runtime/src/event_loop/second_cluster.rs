@@ -1,11 +1,11 @@
-//! Carries out the stop of a cluster that has failed its [probation](crate::probation).
+//! Carries out the stop of a cluster that has failed its [probation](crate::split_brain).
 //!
 //! The pod keeps running, and only turns shops away. So it can tell each peer that connects, also one that was down, and an
 //! operator can still export the orders.
 
 use super::EventLoop;
 use crate::clock::wall;
-use crate::probation::{self, Probation};
+use crate::split_brain::{self, Probation};
 use kassa_contract::level::Level;
 use kassa_node::Message;
 use kassa_protocols::ids::PodId;
@@ -50,6 +50,6 @@ impl EventLoop {
     /// Why this pod serves nobody, if its cluster has stopped.
     pub(super) fn failed_probation(&self) -> Option<String> {
         let cluster = self.identity.formed.as_ref()?.cluster;
-        self.probation.failed_by().map(|by| probation::reason(by, &cluster.to_string()))
+        self.probation.failed_by().map(|by| split_brain::reason(by, &cluster.to_string()))
     }
 }

@@ -39,7 +39,7 @@ pub trait Source: Send + Sync + 'static {
     fn reports(&self, seconds: u64) -> impl Future<Output = Vec<Report>> + Send;
 
     /// The state of the simulated customers and the faults that `kassa up` is running.
-    fn trial(&self) -> Value {
+    fn demo(&self) -> Value {
         Value::Null
     }
 }
@@ -80,9 +80,9 @@ impl Feed {
             let reports = source.reports(seconds).await;
             self.history.lock().add(now_s, &reports);
             let points = self.history.lock().points(now_s.saturating_sub(seconds));
-            let (overview, trial) = (Overview::new(&reports), source.trial());
+            let (overview, demo) = (Overview::new(&reports), source.demo());
             self.events.send_replace(event(
-                &json!({"now_s": now_s, "overview": overview, "trial": trial, "points": points}),
+                &json!({"now_s": now_s, "overview": overview, "trial": demo, "points": points}),
             ));
             known_until = now_s;
             for report in &reports {

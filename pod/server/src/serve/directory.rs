@@ -7,7 +7,7 @@ use crate::release;
 use kassa_fabric::identity::Identity;
 use kassa_node::log::Logged;
 use kassa_runtime::stores::{Stores, directories};
-use kassa_storage::{OpenError, litter};
+use kassa_storage::{OpenError, junk_files};
 use kassa_terminal::fail;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::File;
@@ -40,7 +40,7 @@ impl OpenDirectory {
         })?;
         // `Identity::load` would take a store that cannot be listed for an empty one.
         for store in directories(data) {
-            if let Err(error) = litter::entries(&store)
+            if let Err(error) = junk_files::entries(&store)
                 && error.kind() != ErrorKind::NotFound
             {
                 return Err(advice::of_io(&store, &error).into());

@@ -14,7 +14,7 @@ use kassa_contract::status::ShardStatus;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_runtime::metrics::PodMetrics;
-use kassa_runtime::{Handle, probation};
+use kassa_runtime::{Handle, split_brain};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -69,7 +69,7 @@ async fn look_at(pod: PodId, up: bool, figures: &PodMetrics, cluster: &Cluster) 
         // Ask the other pod, because only that pod knows whether all its replicas have caught up. The pods of a
         // stopped cluster are never ready, though their replicas work.
         (true, false) => match cluster.report(pod).await {
-            Some(report) if report.status.not_ready.iter().all(|why| probation::is_reason(why)) => {
+            Some(report) if report.status.not_ready.iter().all(|why| split_brain::is_reason(why)) => {
                 Peer::Ready
             }
             Some(_) | None => Peer::NotReady,

@@ -56,7 +56,7 @@ pub fn advised(config: &Config) -> BTreeMap<String, String> {
         // Compare only whether a trace collector is set, because each machine may have its own.
         ("trace.otlp", or_unset(config.otlp.as_ref().map(|_| "set".to_owned()))),
     ];
-    // The fixed settings are equal on all pods, but may be slips.
+    // The fixed settings are equal on all pods, but may be mistakes.
     let fixed = fixed(config);
     let fixed = fixed.iter().map(|(name, value)| (name, value.to_owned()));
     advised.into_iter().chain(fixed).map(|(name, value)| (name.to_owned(), value)).collect()

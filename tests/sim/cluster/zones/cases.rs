@@ -8,8 +8,8 @@ use crate::setting::{cases, talks};
 use crate::steps::Steps;
 use crate::world::{World, pod_id};
 use kassa_contract::request::{NotForgotten, Op, Refusal};
-use kassa_protocols::attendance::Attendance;
 use kassa_protocols::paxos;
+use kassa_protocols::startup_quorum::StartupQuorum;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use std::cell::Cell;
@@ -248,9 +248,9 @@ fn starting_voters_vouch_for_each_other_only_outside_the_zone_of_the_first_pods(
         let voters = |pod: usize| steps.nodes[pod].named_voters().into_iter().collect();
         pods.iter().any(|&me| {
             let peers = (0..5).filter(|&pod| pod != me).map(pod_id).collect();
-            let mut attendance = Attendance::new(pod_id(me), voters(me), peers, 3);
-            pods.iter().for_each(|&pod| attendance.hear(pod_id(pod), voters(pod), false));
-            attendance.has_majority()
+            let mut quorum = StartupQuorum::new(pod_id(me), voters(me), peers, 3);
+            pods.iter().for_each(|&pod| quorum.hear(pod_id(pod), voters(pod), false));
+            quorum.has_majority()
         })
     };
     assert!(start_alone(&[0, 0, 0, 1, 2], &[3, 4]));

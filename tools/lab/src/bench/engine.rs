@@ -13,7 +13,7 @@ use super::chance::Chance;
 use super::client::{Client, Run};
 use super::load::Load;
 use super::merge::Merger;
-use super::pace;
+use super::open_loop;
 use super::shop::Shop;
 use super::tally::Tally;
 use std::cell::{Cell, RefCell};
@@ -96,7 +96,7 @@ async fn closed(run: &Rc<Run>, until: Instant) {
 
 /// Sends what is due as soon as fewer are on their way than may be.
 async fn open(run: &Rc<Run>, rate: f64, until: Instant) -> anyhow::Result<()> {
-    let mut arrivals = pace::arrivals(rate, Instant::now(), until)?;
+    let mut arrivals = open_loop::arrivals(rate, Instant::now(), until)?;
     let mut clients = JoinSet::new();
     let room = Arc::new(Semaphore::new(run.load.clients()));
     // There are no more connections than are needed, and every target has its turn.

@@ -6,7 +6,7 @@
 //!
 //! # Layout
 //! The [`load`] says what is done. A [`shop`] is loaded, the [`engine`] has [`client`]s buy from it, in a closed loop or
-//! at a [`pace`], choosing by [`chance`]. They check out carts, or make [`purchases`] of `/v1`, and may [`merge`] their checkouts. The [`tally`] counts, and the shop's books are read back. What came of it is the
+//! in an [`open_loop`], choosing by [`chance`]. They check out carts, or make [`purchases`] of `/v1`, and may [`merge`] their checkouts. The [`tally`] counts, and the shop's books are read back. What came of it is the
 //! [`report`], also as a [`page`] and as [`hgrm`]; a [`comparison`] sets the samples of two runs beside each other.
 //! `compare` does all of that with clusters of its own.
 
@@ -18,7 +18,7 @@ pub mod engine;
 mod hgrm;
 pub mod load;
 mod merge;
-mod pace;
+mod open_loop;
 pub mod page;
 mod purchases;
 pub mod report;

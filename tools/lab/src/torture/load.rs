@@ -7,8 +7,8 @@
 //! A client gives up only where the contract lets it: an answer that says "nothing was done" to a request
 //! that was sent once. Everything else is asked again under its key until its outcome is known.
 
+use super::fault_periods::FaultPeriods;
 use super::report::Tally;
-use super::weather::Weather;
 use crate::crowd::{Ask, Caller};
 use crate::http::{Broken, Kept, Target};
 use crate::wire;
@@ -76,7 +76,7 @@ pub struct Load {
     fronts: Vec<Target>,
     pods: Vec<Target>,
     began: Instant,
-    pub weather: Weather,
+    pub fault_periods: FaultPeriods,
     /// No new requests are begun.
     pub stops: Cell<bool>,
     /// The cluster has answered with a page of its feed, so it serves `/v1`.
@@ -103,13 +103,19 @@ pub struct Load {
 
 impl Load {
     #[must_use]
-    pub fn new(seed: u64, fronts: Vec<Target>, pods: Vec<Target>, clients: usize, weather: Weather) -> Self {
+    pub fn new(
+        seed: u64,
+        fronts: Vec<Target>,
+        pods: Vec<Target>,
+        clients: usize,
+        fault_periods: FaultPeriods,
+    ) -> Self {
         Self {
             seed,
             fronts,
             pods,
             began: Instant::now(),
-            weather,
+            fault_periods,
             stops: Cell::new(false),
             has_ledger: Cell::new(false),
             level: Cell::default(),
@@ -132,12 +138,12 @@ impl Load {
     }
 
     fn is_calm(&self) -> bool {
-        self.weather.is_calm(self.now_us(), self.now_us())
+        self.fault_periods.is_calm(self.now_us(), self.now_us())
     }
 
     /// Whether a batch can be loaded before the next fault.
     fn is_quiet(&self) -> bool {
-        self.weather.stays_calm(self.now_us(), LOADS_WITHIN_US)
+        self.fault_periods.stays_calm(self.now_us(), LOADS_WITHIN_US)
     }
 
     /// Begins a new scene whenever a client is free, until the load stops.
@@ -180,8 +186,8 @@ impl Load {
             self.has_batch.set(false);
         }
         let mut shop = scene.into_inner().workload.shop;
-        shop.disk_lost = self.weather.has_lost_disk(self.now_us());
-        let faults = self.weather.storms() * LEADERS_A_STORM;
+        shop.disk_lost = self.fault_periods.has_lost_disk(self.now_us());
+        let faults = self.fault_periods.storms() * LEADERS_A_STORM;
         let judged = tokio::task::spawn_blocking(move || (books::check(&shop, faults), shop)).await;
         let (report, shop) = judged.expect("the books can judge any shop");
         self.checked.borrow_mut().add(&report);
@@ -286,7 +292,7 @@ impl Load {
         let Scene { workload, rng } = &mut *scene.borrow_mut();
         let record = &mut workload.shop.history[no];
         record.attempts = attempts;
-        record.calm = self.weather.is_calm(call_us, now_us);
+        record.calm = self.fault_periods.is_calm(call_us, now_us);
         record.connected = record.calm;
         // What is read while somebody is ill may be what a pod that was cut off still shows.
         record.last &= record.calm;
@@ -319,7 +325,7 @@ impl Load {
             let now_us = self.now_us();
             let is_told = matches!(outcome, Outcome::Done(_) | Outcome::Refused(_));
             let mut tally = self.tally.borrow_mut();
-            if !is_told && self.fronts != self.pods && !self.weather.is_severe(from_us, now_us) {
+            if !is_told && self.fronts != self.pods && !self.fault_periods.is_severe(from_us, now_us) {
                 let (seconds, Ask { method, path, key, .. }) = (now_us / 1_000_000, ask);
                 tally
                     .unexcused

@@ -3,18 +3,18 @@
 //! # Layout
 //! A [`run`] leads from start to end. The [`schedule`] draws what is broken when from the seed; it is done to the
 //! processes and [`disk`]s of the [`cluster`], while the clients of the [`load`] play one scene after the other through
-//! nginx, and a reader follows the [`ledger`]. What was broken when is the [`weather`]. The [`report`] and its [`timeline`] tell the rest. `kassa compare`
+//! nginx, and a reader follows the [`ledger`]. [`fault_periods`] says what was broken when. The [`report`] and its [`timeline`] tell the rest. `kassa compare`
 //! kills pods of the same [`cluster`].
 
 pub mod cluster;
 mod disk;
+mod fault_periods;
 mod ledger;
 mod load;
 mod report;
 mod run;
 pub mod schedule;
 mod timeline;
-mod weather;
 
 use anyhow::Context;
 use clap::Args;

@@ -3,11 +3,11 @@
 
 use super::cluster::Cluster;
 use super::disk::{REFILLED_WITHIN, kassa};
+use super::fault_periods::FaultPeriods;
 use super::ledger::{self, Follower};
 use super::load::{Known, Load};
 use super::report::{Finding, Part, Report};
 use super::schedule::{Fault, Kind, MORE_PODS, lines, schedule};
-use super::weather::Weather;
 use super::{TortureArgs, timeline};
 use crate::http::Target;
 use crate::{crowd, status, wire};
@@ -116,8 +116,8 @@ pub async fn run(args: &TortureArgs, prepare: Prepare) -> anyhow::Result<Report>
         ));
     }
     let (fronts, clients) = (cluster.fronts.clone(), usize::from(args.clients));
-    let weather = Weather::new(faults.clone());
-    let load = Rc::new(Load::new(seed, fronts, cluster.pods.clone(), clients, weather));
+    let fault_periods = FaultPeriods::new(faults.clone());
+    let load = Rc::new(Load::new(seed, fronts, cluster.pods.clone(), clients, fault_periods));
     tokio::task::spawn_local(Rc::clone(&load).run());
     tokio::task::spawn_local(watch(Rc::clone(&cluster), Rc::clone(&load)));
     tokio::task::spawn_local(follow_level(cluster.operators[0].clone(), Rc::clone(&load)));
@@ -149,9 +149,9 @@ async fn follow_level(operators: Target, load: Rc<Load>) {
 /// Says that it is clear again once no fault is active and every pod is ready.
 async fn watch(cluster: Rc<Cluster>, load: Rc<Load>) {
     loop {
-        let is_over = load.weather.is_broken() && cluster.is_well();
+        let is_over = load.fault_periods.is_broken() && cluster.is_well();
         if is_over && cluster.ready(TICK).await.is_ok() && cluster.is_well() {
-            load.weather.clears(load.now_us());
+            load.fault_periods.clears(load.now_us());
         }
         tokio::time::sleep(TICK).await;
     }
@@ -171,7 +171,7 @@ impl Run<'_> {
             if begins {
                 if fault.breaks() {
                     let severe = fault.majority || fault.kind == Kind::Nginx;
-                    self.load.weather.breaks(self.load.now_us(), severe, &fault.ill);
+                    self.load.fault_periods.breaks(self.load.now_us(), severe, &fault.ill);
                 }
                 self.cluster.begin(&fault).await;
             } else {
@@ -204,7 +204,7 @@ impl Run<'_> {
     fn is_over(&mut self) -> bool {
         let ends: Vec<String> = self.cluster.ends.borrow_mut().drain(..).collect();
         for what in ends {
-            self.load.weather.breaks(self.load.now_us(), true, &[]);
+            self.load.fault_periods.breaks(self.load.now_us(), true, &[]);
             self.found(Part::Processes, &what);
         }
         let found = self.load.found.take();

@@ -8,7 +8,7 @@ use crate::data::{self, LAYOUT as MARKER, is_half_converted, is_number, is_pod_n
 use anyhow::Context;
 use clap::Args;
 use kassa_server::config::Config;
-use kassa_storage::{durable, litter};
+use kassa_storage::{durable, junk_files};
 use kassa_supervisor::files::{BEING_WRITTEN, write_whole};
 use kassa_terminal::{fail, shell};
 use rustix::fs::{FlockOperation, flock};
@@ -135,7 +135,7 @@ pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     durable::create_dir_all(path).with_context(|| format!("cannot make the data directory {shown}"))?;
     let (path, lock) = lock(path)?;
     let marker = path.join(MARKER);
-    let entries = litter::entries(&path).with_context(|| format!("cannot read {shown}"))?;
+    let entries = junk_files::entries(&path).with_context(|| format!("cannot read {shown}"))?;
     // Ignore half-written files, since the first start may have been killed while it wrote `cluster.toml`.
     let is_empty = entries.iter().all(|entry| entry.file_name().to_string_lossy().ends_with(BEING_WRITTEN));
     if !is_empty && !is_marker(&marker).with_context(|| format!("cannot read {}", marker.display()))? {
@@ -260,10 +260,10 @@ fn is_own(name: &str) -> bool {
 }
 
 /// Deletes the cluster in `path`. Deletes nothing if the directory has a user's file. Three things stay: `cluster.toml`, so
-/// that the directory is still recognized as kassa's after an interruption; files that the system left there ([`litter`]);
+/// that the directory is still recognized as kassa's after an interruption; files that the system left there ([`junk_files`]);
 /// and the old data that a conversion or [`move_aside`] has kept.
 fn clear(path: &Path) -> anyhow::Result<()> {
-    let mut entries = litter::entries(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let mut entries = junk_files::entries(path).with_context(|| format!("cannot read {}", path.display()))?;
     entries.retain(|entry| {
         let name = entry.file_name();
         name != MARKER

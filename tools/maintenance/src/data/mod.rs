@@ -17,9 +17,9 @@ pub mod stopped;
 pub mod volume;
 pub mod workspace;
 
-use kassa_runtime::probation;
+use kassa_runtime::split_brain;
 use kassa_runtime::stores::NAMES;
-use kassa_storage::{COPY_PREFIX, durable, litter};
+use kassa_storage::{COPY_PREFIX, durable, junk_files};
 use kassa_supervisor::files::BEING_WRITTEN;
 use kassa_terminal::fail;
 use std::ffi::OsStr;
@@ -45,8 +45,8 @@ const FILES: [&str; 12] = [
     DELETED,
     "identity.new",
     "refused",
-    probation::FILE,
-    probation::FILE_TEMPORARY,
+    split_brain::FILE,
+    split_brain::FILE_TEMPORARY,
     CONVERTED,
     "pid",
     "pid.new",
@@ -93,7 +93,7 @@ pub fn all_pods(dirs: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
 /// If `dir` cannot be listed.
 pub fn pods_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut pods: Vec<PathBuf> =
-        litter::entries(dir)?.iter().map(|entry| entry.path()).filter(|path| is_pod(path)).collect();
+        junk_files::entries(dir)?.iter().map(|entry| entry.path()).filter(|path| is_pod(path)).collect();
     pods.sort();
     Ok(pods)
 }
@@ -136,7 +136,7 @@ fn is_own(name: &OsStr) -> bool {
 
 /// Whether `dir` has any of the files that kassa makes in a pod's directory.
 pub fn is_used(dir: &Path) -> bool {
-    litter::entries(dir).is_ok_and(|entries| entries.iter().any(|entry| is_own(&entry.file_name())))
+    junk_files::entries(dir).is_ok_and(|entries| entries.iter().any(|entry| is_own(&entry.file_name())))
 }
 
 /// Deletes a pod's files durably. The directory goes too, unless it holds the files of others or is a mount point.
@@ -151,7 +151,7 @@ pub fn remove_pod(dir: &Path) -> io::Result<()> {
     if dir.join(IDENTITY).is_file() {
         durable::rename(&dir.join(IDENTITY), &deleted)?;
     }
-    for entry in litter::entries(dir)? {
+    for entry in junk_files::entries(dir)? {
         if is_own(&entry.file_name()) && entry.file_name() != DELETED {
             remove(&entry.path())?;
         }

@@ -10,7 +10,7 @@ use kassa_fabric::identity::Identity;
 use kassa_protocols::ids::PodId;
 use kassa_runtime::failpoint;
 use kassa_runtime::stores::NAMES;
-use kassa_storage::{durable, litter};
+use kassa_storage::{durable, junk_files};
 use kassa_terminal::fail;
 use std::fs::{DirEntry, File};
 use std::io;
@@ -88,7 +88,7 @@ fn clear_interrupted(dir: &Path) -> io::Result<()> {
     if !unfinished.exists() {
         return Ok(());
     }
-    let built = litter::entries(&unfinished.join(OUTPUT)).unwrap_or_default();
+    let built = junk_files::entries(&unfinished.join(OUTPUT)).unwrap_or_default();
     if let Some(pod) = built.iter().map(DirEntry::path).find(|pod| pod.join(IDENTITY).exists()) {
         if !dir.join(IDENTITY).try_exists()? {
             for name in NAMES.iter().filter(|name| !pod.join(name).exists()) {

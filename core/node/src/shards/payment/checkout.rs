@@ -1,7 +1,7 @@
 //! The checkout of a cart at its owner. The coordinator reserves the cart's current lines, and a `Charge` command decides it.
 
 use super::{PaymentShard, PaymentWait};
-use crate::group::{Replicated, Requester};
+use crate::group::Requester;
 use crate::io::Stage;
 use crate::io::message::Response;
 use kassa_contract::money::Money;

@@ -7,7 +7,7 @@
 use super::{PaymentShard, PaymentWait};
 use crate::group::{Replicated, Requester};
 use crate::io::exchange::{Batched, Batches};
-use crate::io::message::{Fate, Message, ReserveRequest, Response, StockRequest};
+use crate::io::message::{Fate, Message, ReserveRequest, StockRequest};
 use crate::io::{Attempt, Routes, Stage};
 use crate::shards::carts::HeldReply;
 use kassa_contract::request::{Outcome, Refusal};

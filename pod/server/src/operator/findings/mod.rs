@@ -1,8 +1,8 @@
 //! Diagnoses a cluster from the reports of its pods. The console and `kassa doctor` both show these findings.
 
 mod cluster;
+pub mod config_hints;
 mod kind;
-pub mod slips;
 pub mod zones;
 
 pub use cluster::of_statuses;

@@ -23,12 +23,12 @@ struct Storm {
 
 /// What was broken so far, by the time of the run in microseconds.
 #[derive(Debug)]
-pub struct Weather {
+pub struct FaultPeriods {
     storms: RefCell<Vec<Storm>>,
     faults: Vec<Fault>,
 }
 
-impl Weather {
+impl FaultPeriods {
     /// Of a cluster that has just become ready, with faults to come.
     #[must_use]
     pub fn new(faults: Vec<Fault>) -> Self {
@@ -110,33 +110,33 @@ mod tests {
 
     #[test]
     fn it_is_calm_only_well_after_a_storm() {
-        let weather = Weather::new(vec![Fault { from_ms: 20_000, ..Fault::kill(vec![0]) }]);
-        assert!(!weather.is_calm(SECOND_US, 2 * SECOND_US), "it has just formed");
-        assert!(weather.is_calm(5 * SECOND_US, 6 * SECOND_US));
-        assert!(weather.stays_calm(6 * SECOND_US, 10 * SECOND_US));
-        assert!(!weather.stays_calm(16 * SECOND_US, 10 * SECOND_US));
-        weather.breaks(20 * SECOND_US, false, &[0]);
-        assert!(weather.is_broken() && !weather.is_calm(19 * SECOND_US, 21 * SECOND_US));
-        weather.clears(22 * SECOND_US);
-        weather.clears(30 * SECOND_US);
-        assert!(!weather.is_broken() && !weather.is_calm(24 * SECOND_US, 25 * SECOND_US));
-        assert!(weather.is_calm(27 * SECOND_US, 28 * SECOND_US));
-        assert!(weather.is_calm(10 * SECOND_US, 19 * SECOND_US));
+        let fault_periods = FaultPeriods::new(vec![Fault { from_ms: 20_000, ..Fault::kill(vec![0]) }]);
+        assert!(!fault_periods.is_calm(SECOND_US, 2 * SECOND_US), "it has just formed");
+        assert!(fault_periods.is_calm(5 * SECOND_US, 6 * SECOND_US));
+        assert!(fault_periods.stays_calm(6 * SECOND_US, 10 * SECOND_US));
+        assert!(!fault_periods.stays_calm(16 * SECOND_US, 10 * SECOND_US));
+        fault_periods.breaks(20 * SECOND_US, false, &[0]);
+        assert!(fault_periods.is_broken() && !fault_periods.is_calm(19 * SECOND_US, 21 * SECOND_US));
+        fault_periods.clears(22 * SECOND_US);
+        fault_periods.clears(30 * SECOND_US);
+        assert!(!fault_periods.is_broken() && !fault_periods.is_calm(24 * SECOND_US, 25 * SECOND_US));
+        assert!(fault_periods.is_calm(27 * SECOND_US, 28 * SECOND_US));
+        assert!(fault_periods.is_calm(10 * SECOND_US, 19 * SECOND_US));
     }
 
     #[test]
     fn errors_are_excused_where_a_majority_may_have_been_ill() {
-        let weather = Weather::new(Vec::new());
-        weather.breaks(20 * SECOND_US, false, &[2]);
-        weather.breaks(20 * SECOND_US, false, &[2]);
-        assert!(!weather.is_severe(20 * SECOND_US, 21 * SECOND_US));
-        weather.breaks(21 * SECOND_US, true, &[2]);
-        assert!(weather.is_severe(20 * SECOND_US, 21 * SECOND_US));
-        weather.clears(22 * SECOND_US);
-        assert!(weather.is_severe(30 * SECOND_US, 31 * SECOND_US));
-        assert!(!weather.is_severe(35 * SECOND_US, 36 * SECOND_US));
-        weather.breaks(40 * SECOND_US, false, &[2]);
-        weather.breaks(50 * SECOND_US, false, &[0]);
-        assert!(weather.is_severe(51 * SECOND_US, 52 * SECOND_US), "pod 2 was not ready yet");
+        let fault_periods = FaultPeriods::new(Vec::new());
+        fault_periods.breaks(20 * SECOND_US, false, &[2]);
+        fault_periods.breaks(20 * SECOND_US, false, &[2]);
+        assert!(!fault_periods.is_severe(20 * SECOND_US, 21 * SECOND_US));
+        fault_periods.breaks(21 * SECOND_US, true, &[2]);
+        assert!(fault_periods.is_severe(20 * SECOND_US, 21 * SECOND_US));
+        fault_periods.clears(22 * SECOND_US);
+        assert!(fault_periods.is_severe(30 * SECOND_US, 31 * SECOND_US));
+        assert!(!fault_periods.is_severe(35 * SECOND_US, 36 * SECOND_US));
+        fault_periods.breaks(40 * SECOND_US, false, &[2]);
+        fault_periods.breaks(50 * SECOND_US, false, &[0]);
+        assert!(fault_periods.is_severe(51 * SECOND_US, 52 * SECOND_US), "pod 2 was not ready yet");
     }
 }

@@ -7,7 +7,7 @@
 //! A request ends the rest of the pod that takes it. That pod pings all others at once, and tells them of any pod that does not
 //! answer. So a leader that has hung unnoticed costs the first request one election time-out, as it does in a busy cluster.
 
-use super::pace::{Pace, Watch};
+use super::failure_detector::{FailureDetector, Watch};
 use crate::Input;
 use crate::io::RoundBuffer;
 use crate::io::message::Message;
@@ -19,7 +19,7 @@ use kassa_protocols::time::{Span, Time};
 /// An idle pod runs the timers of its shards at least this often.
 const SLEEP_MAX: Span = Span::from_millis(1_000);
 
-pub struct Rest {
+pub struct Quiescence {
     /// How long the pod must have had no clients before it rests, that is, slows its pings and skips its shards in most rounds.
     quiet_after: Span,
     /// When a client last waited here.
@@ -32,7 +32,7 @@ pub struct Rest {
     asleep_until: Option<Time>,
 }
 
-impl Rest {
+impl Quiescence {
     pub const fn new(quiet_after: Span, now: Time) -> Self {
         Self { quiet_after, asked_at: now, is_calm: false, is_resting: false, asleep_until: None }
     }
@@ -71,15 +71,15 @@ impl Rest {
     }
 
     /// Makes the pod run its shards again, unless the input is routine for an idle pod, such as a ping or a clock reading.
-    pub fn note_input(&mut self, now: Time, input: &Input, pace: &mut Pace) {
+    pub fn note_input(&mut self, now: Time, input: &Input, detector: &mut FailureDetector) {
         let is_ping =
             |message| matches!(message, &(Message::Ping { .. } | Message::Pong(_) | Message::Clock { .. }));
         match input {
             Input::WallClock(_) => return,
             Input::Waiting(pods) if pods.is_empty() => return,
             Input::Frame { messages, .. } if messages.iter().all(is_ping) => return,
-            Input::Request { .. } => self.note_client(now, pace),
-            Input::Link { .. } | Input::HandOver | Input::Drain(_) => self.end(now, pace),
+            Input::Request { .. } => self.note_client(now, detector),
+            Input::Link { .. } | Input::HandOver | Input::Drain(_) => self.end(now, detector),
             Input::Waiting(_) | Input::Frame { .. } | Input::Gone { .. } => {}
             Input::Raise { .. } | Input::Written(_) | Input::Read { .. } => {}
         }
@@ -87,17 +87,17 @@ impl Rest {
     }
 
     /// Records that a client is waiting, which ends the pod's rest.
-    pub const fn note_client(&mut self, now: Time, pace: &mut Pace) {
+    pub const fn note_client(&mut self, now: Time, detector: &mut FailureDetector) {
         self.asked_at = now;
-        self.end(now, pace);
+        self.end(now, detector);
     }
 
     /// Takes the pod out of its idle mode. The peers are pinged at once, since an idle pod pings rarely and may not have noticed
     /// that a peer hangs.
-    const fn end(&mut self, now: Time, pace: &mut Pace) {
+    const fn end(&mut self, now: Time, detector: &mut FailureDetector) {
         self.asleep_until = None;
         if std::mem::replace(&mut self.is_resting, false) {
-            pace.hurry(now);
+            detector.hurry(now);
         }
     }
 
@@ -106,7 +106,7 @@ impl Rest {
     pub fn judge(
         &mut self,
         now: Time,
-        pace: &mut Pace,
+        detector: &mut FailureDetector,
         shards: &mut Shards,
         out: &mut RoundBuffer,
         peers: impl FnOnce(&Shards, &RoundBuffer) -> Vec<PodId>,
@@ -114,8 +114,8 @@ impl Rest {
         if shards.level() < Level::QUIET {
             return;
         }
-        let silent = pace.find_silent(now);
-        if self.is_asleep(now) && pace.is_settled() {
+        let silent = detector.find_silent(now);
+        if self.is_asleep(now) && detector.is_settled() {
             return;
         }
         let peers = peers(shards, out);
@@ -124,11 +124,11 @@ impl Rest {
                 out.send_before_sync(peer, Message::Silent(silent));
             }
         }
-        let answers = |&pod: &PodId| out.is_up(pod) && pace.answers(pod);
+        let answers = |&pod: &PodId| out.is_up(pod) && detector.answers(pod);
         let is_calm = peers.iter().all(answers) && !shards.plan().is_moving(|pod| out.is_up(pod));
         shards.allow_quiet(now, is_calm, out);
         self.asleep_until = None;
-        self.is_calm = is_calm && pace.is_settled();
+        self.is_calm = is_calm && detector.is_settled();
         self.is_resting = self.is_calm && now.since(self.asked_at) >= self.quiet_after && shards.are_quiet();
     }
 }

@@ -27,17 +27,17 @@ const PREFIXES: [&str; 3] = ["._", ".nfs", ".Trash"];
 /// Whether `name` is a file that other software leaves behind, such as `.DS_Store`. kassa neither reads nor deletes
 /// such files.
 #[must_use]
-pub fn is_litter(name: &OsStr) -> bool {
+pub fn is_junk(name: &OsStr) -> bool {
     let name = name.to_string_lossy();
     NAMES.contains(&&*name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// The entries of `dir`, except those that [`is_litter`] matches.
+/// The entries of `dir`, except those that [`is_junk`] matches.
 ///
 /// # Errors
 /// If the directory cannot be listed.
 pub fn entries(dir: &Path) -> io::Result<Vec<DirEntry>> {
     let mut entries: Vec<DirEntry> = fs::read_dir(dir)?.collect::<io::Result<_>>()?;
-    entries.retain(|entry| !is_litter(&entry.file_name()));
+    entries.retain(|entry| !is_junk(&entry.file_name()));
     Ok(entries)
 }

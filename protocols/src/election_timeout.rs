@@ -20,20 +20,20 @@ const CALM_TIMES: u64 = 40;
 
 /// A replica's recent election timeouts, which determine the length of the next one.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Patience {
+pub struct ElectionTimeout {
     /// When the timeout last expired.
-    lost_at: Time,
-    /// The number of doublings at `lost_at`, plus one. 0 if the timeout has never expired.
-    losses: u64,
+    expired_at: Time,
+    /// The number of doublings at `expired_at`, plus one. 0 if the timeout has never expired.
+    expiries: u64,
     /// The shortest timeout that suits the disks' current speed.
     pub(crate) wait_min: Span,
 }
 
-impl Patience {
+impl ElectionTimeout {
     /// Records that the timeout expired on a follower, candidate or leader. `timeout` is the configured value.
-    pub fn lose(&mut self, now: Time, timeout: Span) {
-        self.losses = (self.remembered(now, timeout) + 1).min(DOUBLINGS_MAX + 1);
-        self.lost_at = now;
+    pub fn note_expiry(&mut self, now: Time, timeout: Span) {
+        self.expiries = (self.remembered(now, timeout) + 1).min(DOUBLINGS_MAX + 1);
+        self.expired_at = now;
     }
 
     /// The current timeout, given the configured `timeout`.
@@ -43,14 +43,14 @@ impl Patience {
     }
 
     fn remembered(&self, now: Time, timeout: Span) -> u64 {
-        let calms = now.since(self.lost_at).0.checked_div(timeout.0 * CALM_TIMES).unwrap_or(0);
-        self.losses.saturating_sub(calms)
+        let calms = now.since(self.expired_at).0.checked_div(timeout.0 * CALM_TIMES).unwrap_or(0);
+        self.expiries.saturating_sub(calms)
     }
 }
 
 /// Hashes nothing. The model checker fires timers at every possible moment, so replicas that differ only in their
 /// timeouts are the same state.
-impl Hash for Patience {
+impl Hash for ElectionTimeout {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
@@ -65,20 +65,20 @@ mod tests {
     }
 
     #[test]
-    fn one_loss_changes_nothing() {
-        let mut patience = Patience::default();
-        assert_eq!(patience.wait(at(0), TIMEOUT), TIMEOUT);
-        patience.lose(at(100), TIMEOUT);
-        assert_eq!(patience.wait(at(100), TIMEOUT), TIMEOUT);
+    fn one_expiry_changes_nothing() {
+        let mut timeout = ElectionTimeout::default();
+        assert_eq!(timeout.wait(at(0), TIMEOUT), TIMEOUT);
+        timeout.note_expiry(at(100), TIMEOUT);
+        assert_eq!(timeout.wait(at(100), TIMEOUT), TIMEOUT);
     }
 
     #[test]
-    fn losses_in_a_row_double_it_up_to_a_bound() {
-        let mut patience = Patience::default();
+    fn expiries_in_a_row_double_it_up_to_a_bound() {
+        let mut timeout = ElectionTimeout::default();
         let waits: Vec<u64> = (0..6)
             .map(|n| {
-                patience.lose(at(n * 1_000), TIMEOUT);
-                patience.wait(at(n * 1_000), TIMEOUT).0 / TIMEOUT.0
+                timeout.note_expiry(at(n * 1_000), TIMEOUT);
+                timeout.wait(at(n * 1_000), TIMEOUT).0 / TIMEOUT.0
             })
             .collect();
         assert_eq!(waits, [1, 2, 4, 8, 8, 8]);
@@ -86,16 +86,16 @@ mod tests {
 
     #[test]
     fn each_calm_takes_one_doubling_back() {
-        let mut patience = Patience::default();
+        let mut timeout = ElectionTimeout::default();
         for ms in [0, 1_000, 2_000] {
-            patience.lose(at(ms), TIMEOUT);
+            timeout.note_expiry(at(ms), TIMEOUT);
         }
-        let times = |patience: &Patience, ms| patience.wait(at(ms), TIMEOUT).0 / TIMEOUT.0;
-        let waits = [2_000, 11_999, 12_000, 21_999, 22_000, 90_000].map(|ms| times(&patience, ms));
+        let times = |timeout: &ElectionTimeout, ms| timeout.wait(at(ms), TIMEOUT).0 / TIMEOUT.0;
+        let waits = [2_000, 11_999, 12_000, 21_999, 22_000, 90_000].map(|ms| times(&timeout, ms));
         assert_eq!(waits, [4, 4, 2, 2, 1, 1]);
-        patience.lose(at(12_500), TIMEOUT);
-        assert_eq!(times(&patience, 12_500), 4, "what was long enough before is so again at once");
-        patience.lose(at(90_000), TIMEOUT);
-        assert_eq!(times(&patience, 90_000), 1, "one loss by itself changes nothing");
+        timeout.note_expiry(at(12_500), TIMEOUT);
+        assert_eq!(times(&timeout, 12_500), 4, "what was long enough before is so again at once");
+        timeout.note_expiry(at(90_000), TIMEOUT);
+        assert_eq!(times(&timeout, 90_000), 1, "one expiry by itself changes nothing");
     }
 }

@@ -77,7 +77,7 @@ pub enum Watch {
 
 /// One pod's view of how fast all pods are.
 #[derive(Debug, Default)]
-pub struct Pace {
+pub struct FailureDetector {
     me: PodId,
     beat: Span,
     gathered: bool,
@@ -128,7 +128,7 @@ impl Peer {
     }
 }
 
-impl Pace {
+impl FailureDetector {
     pub fn new(me: PodId, pods: &[PodId], beat: Span, gathered: bool, now: Time) -> Self {
         let peers = pods.iter().filter(|&&pod| pod != me).map(|&pod| (pod, Peer::default())).collect_tree();
         Self { me, beat, gathered, next_at: now, peers, uneven_until: now, ..Self::default() }
@@ -470,11 +470,17 @@ mod tests {
     const SLOW: Span = Span::from_millis(100);
 
     /// Runs pod 0 of a cluster of `pods` pods for `span`. `wait(o, x)` is the latency that pod `o` measures for pod `x`.
-    fn beats(pace: &mut Pace, pods: u8, now: &mut Time, span: Span, wait: impl Fn(u8, u8) -> Option<Span>) {
+    fn beats(
+        detector: &mut FailureDetector,
+        pods: u8,
+        now: &mut Time,
+        span: Span,
+        wait: impl Fn(u8, u8) -> Option<Span>,
+    ) {
         let end = *now + span;
         while *now < end {
             for x in 1..pods {
-                let peer = pace.peers.get_mut(&PodId(x)).unwrap();
+                let peer = detector.peers.get_mut(&PodId(x)).unwrap();
                 peer.answers.clear();
                 peer.answers.extend(wait(0, x));
                 let waits = (0..pods).filter(|&o| o != x);
@@ -483,45 +489,46 @@ mod tests {
                     peer.told = Some((*now, waits));
                 }
             }
-            let mine = pace.peers.iter().filter_map(|(&pod, peer)| Some((pod, peer.wait(*now)?))).collect();
-            pace.judge(*now, mine);
+            let mine =
+                detector.peers.iter().filter_map(|(&pod, peer)| Some((pod, peer.wait(*now)?))).collect();
+            detector.judge(*now, mine);
             *now = *now + BEAT;
         }
     }
 
-    fn lagging(pace: &Pace) -> Vec<u8> {
-        pace.lagging().iter().map(|pod| pod.0).collect()
+    fn lagging(detector: &FailureDetector) -> Vec<u8> {
+        detector.lagging().iter().map(|pod| pod.0).collect()
     }
 
-    fn of(pods: u8) -> (Pace, Time) {
+    fn of(pods: u8) -> (FailureDetector, Time) {
         let pods: Vec<PodId> = (0..pods).map(PodId).collect();
-        (Pace::new(PodId(0), &pods, BEAT, false, Time(1)), Time(1))
+        (FailureDetector::new(PodId(0), &pods, BEAT, false, Time(1)), Time(1))
     }
 
     #[test]
     fn one_slow_pod_lags_wherever_it_is_seen_from_until_it_has_kept_up_for_long() {
         for slow in 0..3 {
-            let (mut pace, mut now) = of(3);
+            let (mut detector, mut now) = of(3);
             let ill = move |o: u8, x: u8| Some(if o == slow || x == slow { SLOW } else { FAST });
-            beats(&mut pace, 3, &mut now, Span::from_millis(450), ill);
-            assert_eq!(lagging(&pace), [0; 0], "not after a stall");
-            beats(&mut pace, 3, &mut now, Span::from_millis(500), ill);
-            assert_eq!(lagging(&pace), [slow]);
-            beats(&mut pace, 3, &mut now, Span::from_millis(1_500), |_, _| Some(FAST));
-            assert_eq!(lagging(&pace), [slow]);
-            beats(&mut pace, 3, &mut now, Span::from_millis(1_000), |_, _| Some(FAST));
-            assert_eq!(lagging(&pace), [0; 0]);
+            beats(&mut detector, 3, &mut now, Span::from_millis(450), ill);
+            assert_eq!(lagging(&detector), [0; 0], "not after a stall");
+            beats(&mut detector, 3, &mut now, Span::from_millis(500), ill);
+            assert_eq!(lagging(&detector), [slow]);
+            beats(&mut detector, 3, &mut now, Span::from_millis(1_500), |_, _| Some(FAST));
+            assert_eq!(lagging(&detector), [slow]);
+            beats(&mut detector, 3, &mut now, Span::from_millis(1_000), |_, _| Some(FAST));
+            assert_eq!(lagging(&detector), [0; 0]);
         }
     }
 
     #[test]
     fn while_shards_move_a_pod_lags_only_if_it_is_slow_for_longer_than_one_move() {
-        let (mut pace, mut now) = of(3);
+        let (mut detector, mut now) = of(3);
         let mut after_a_move = |slow: u8| {
-            pace.follow(now, &[PodId(1), PodId(2)], true);
+            detector.follow(now, &[PodId(1), PodId(2)], true);
             let wait = move |o: u8, x: u8| Some(if o == slow || x == slow { SLOW } else { FAST });
-            beats(&mut pace, 3, &mut now, Span::from_millis(2_000), wait);
-            lagging(&pace)
+            beats(&mut detector, 3, &mut now, Span::from_millis(2_000), wait);
+            lagging(&detector)
         };
         for receiver in 0..3 {
             assert_eq!(after_a_move(receiver), [0; 0]);
@@ -531,16 +538,18 @@ mod tests {
 
     #[test]
     fn a_majority_never_lags() {
-        let (mut pace, mut now) = of(3);
-        beats(&mut pace, 3, &mut now, Span::from_millis(5_000), |_, _| Some(SLOW));
-        assert_eq!(lagging(&pace), [0; 0]);
-        beats(&mut pace, 3, &mut now, Span::from_millis(5_000), |_, x| {
+        let (mut detector, mut now) = of(3);
+        beats(&mut detector, 3, &mut now, Span::from_millis(5_000), |_, _| Some(SLOW));
+        assert_eq!(lagging(&detector), [0; 0]);
+        beats(&mut detector, 3, &mut now, Span::from_millis(5_000), |_, x| {
             Some(if x == 0 { FAST } else { SLOW })
         });
-        assert_eq!(lagging(&pace), [0; 0], "two slow ones of three");
-        let (mut pace, mut now) = of(5);
-        beats(&mut pace, 5, &mut now, Span::from_millis(5_000), |_, x| Some(if x < 2 { SLOW } else { FAST }));
-        assert_eq!(lagging(&pace), [0, 1], "two of five");
+        assert_eq!(lagging(&detector), [0; 0], "two slow ones of three");
+        let (mut detector, mut now) = of(5);
+        beats(&mut detector, 5, &mut now, Span::from_millis(5_000), |_, x| {
+            Some(if x < 2 { SLOW } else { FAST })
+        });
+        assert_eq!(lagging(&detector), [0, 1], "two of five");
     }
 
     #[test]
@@ -548,46 +557,46 @@ mod tests {
         let modules = [(Module::Payment, [0, 1, 2]), (Module::Stock, [3, 4, 5])];
         let modules = modules.map(|(module, pods)| (module, pods.map(PodId).to_vec())).into();
         for (slow, lags) in [(0..3, &[][..]), (1..2, &[1])] {
-            let (mut pace, mut now) = of(6);
-            pace.follow_modules(&modules);
+            let (mut detector, mut now) = of(6);
+            detector.follow_modules(&modules);
             let wait = |_, x| Some(if slow.contains(&x) { SLOW } else { FAST });
-            beats(&mut pace, 6, &mut now, Span::from_millis(5_000), wait);
-            assert_eq!(lagging(&pace), lags);
+            beats(&mut detector, 6, &mut now, Span::from_millis(5_000), wait);
+            assert_eq!(lagging(&detector), lags);
         }
     }
 
     #[test]
     fn one_slow_link_is_no_laggard() {
-        let (mut pace, mut now) = of(3);
+        let (mut detector, mut now) = of(3);
         let ill = |o: u8, x: u8| Some(if o + x == 1 { SLOW } else { FAST });
-        beats(&mut pace, 3, &mut now, Span::from_millis(5_000), ill);
-        assert_eq!(lagging(&pace), [0; 0]);
+        beats(&mut detector, 3, &mut now, Span::from_millis(5_000), ill);
+        assert_eq!(lagging(&detector), [0; 0]);
     }
 
     #[test]
     fn a_pod_that_is_to_stop_gives_away_what_it_leads_to_those_that_are_not() {
-        let (mut pace, now) = of(3);
-        let successors = |pace: &Pace| -> Vec<u8> {
-            pace.successors(&[PodId(0), PodId(1), PodId(2)]).map(|pod| pod.0).collect()
+        let (mut detector, now) = of(3);
+        let successors = |detector: &FailureDetector| -> Vec<u8> {
+            detector.successors(&[PodId(0), PodId(1), PodId(2)]).map(|pod| pod.0).collect()
         };
-        assert_eq!(successors(&pace), [0; 0]);
-        pace.announce(now, Duty::Stopping);
-        assert_eq!(successors(&pace), [1, 2]);
-        pace.handle_ping(now, PodId(1), Vec::new(), Duty::Stopping);
-        assert_eq!(successors(&pace), [2]);
-        pace.handle_ping(now, PodId(2), Vec::new(), Duty::Stopping);
-        assert_eq!(successors(&pace), [0; 0], "where all stop there is nobody to wait for");
-        pace.link(now, PodId(1));
-        assert_eq!(successors(&pace), [1], "it is back");
+        assert_eq!(successors(&detector), [0; 0]);
+        detector.announce(now, Duty::Stopping);
+        assert_eq!(successors(&detector), [1, 2]);
+        detector.handle_ping(now, PodId(1), Vec::new(), Duty::Stopping);
+        assert_eq!(successors(&detector), [2]);
+        detector.handle_ping(now, PodId(2), Vec::new(), Duty::Stopping);
+        assert_eq!(successors(&detector), [0; 0], "where all stop there is nobody to wait for");
+        detector.link(now, PodId(1));
+        assert_eq!(successors(&detector), [1], "it is back");
     }
 
     #[test]
     fn a_question_whose_answer_was_lost_is_asked_again() {
-        let (mut pace, mut now) = of(2);
+        let (mut detector, mut now) = of(2);
         let mut out = RoundBuffer::new(PodId(0));
         out.link(PodId(1), true);
-        let mut asks = |pace: &mut Pace, now: Time| {
-            pace.tick(now, Watch::Close, &mut out);
+        let mut asks = |detector: &mut FailureDetector, now: Time| {
+            detector.tick(now, Watch::Close, &mut out);
             let messages = out.drain().early.into_iter().flat_map(|(_, messages)| messages);
             let sent = messages.map(|message| {
                 let Message::Ping { sent, .. } = message else { panic!("{message:?}") };
@@ -595,28 +604,28 @@ mod tests {
             });
             sent.collect::<Vec<_>>()
         };
-        assert_eq!(asks(&mut pace, now), [now]);
+        assert_eq!(asks(&mut detector, now), [now]);
         let first = now;
         let mut again = Vec::new();
         while now < first + Span::from_millis(1_900) {
             now = now + BEAT;
-            again.extend(asks(&mut pace, now));
+            again.extend(asks(&mut detector, now));
         }
         assert_eq!(again, [first], "once, and as the same question: how long it has waited counts");
-        pace.handle_pong(now, PodId(1), first);
-        assert_eq!(asks(&mut pace, now + BEAT).len(), 1);
+        detector.handle_pong(now, PodId(1), first);
+        assert_eq!(asks(&mut detector, now + BEAT).len(), 1);
     }
 
     #[test]
     fn routine_pings_reach_the_next_pod_on_each_beat_and_the_others_in_turn() {
-        let (mut pace, mut now) = of(12);
+        let (mut detector, mut now) = of(12);
         let mut out = RoundBuffer::new(PodId(0));
         (1..12).for_each(|pod| out.link(PodId(pod), true));
         let pinged = [(); 6].map(|()| {
             now = now + BEAT;
-            pace.tick(now, Watch::Routine, &mut out);
+            detector.tick(now, Watch::Routine, &mut out);
             let pinged: Vec<u8> = out.drain().early.iter().map(|(pod, _)| pod.0).collect();
-            pinged.iter().for_each(|&pod| pace.handle_pong(now, PodId(pod), now));
+            pinged.iter().for_each(|&pod| detector.handle_pong(now, PodId(pod), now));
             pinged
         });
         assert_eq!(pinged, [[1, 2, 3], [1, 4, 5], [1, 6, 7], [1, 8, 9], [1, 10, 11], [1, 2, 3]]);
@@ -624,12 +633,12 @@ mod tests {
 
     #[test]
     fn where_nobody_is_left_to_compare_with_nobody_lags() {
-        let (mut pace, mut now) = of(3);
+        let (mut detector, mut now) = of(3);
         let ill = |o: u8, x: u8| Some(if o == 0 || x == 0 { SLOW } else { FAST });
-        beats(&mut pace, 3, &mut now, Span::from_millis(1_000), ill);
-        assert_eq!(lagging(&pace), [0]);
+        beats(&mut detector, 3, &mut now, Span::from_millis(1_000), ill);
+        assert_eq!(lagging(&detector), [0]);
         let alone = |o: u8, x: u8| (o != 2 && x != 2).then_some(SLOW);
-        beats(&mut pace, 3, &mut now, Span::from_millis(2_000), alone);
-        assert_eq!(lagging(&pace), [0; 0]);
+        beats(&mut detector, 3, &mut now, Span::from_millis(2_000), alone);
+        assert_eq!(lagging(&detector), [0; 0]);
     }
 }

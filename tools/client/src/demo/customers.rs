@@ -39,7 +39,7 @@ const POLICY: Policy = Policy {
 };
 
 /// One run, from a press of "Start customers" until they stop.
-pub struct Demo {
+pub struct Customers {
     targets: Vec<Target>,
     books: Mutex<Books>,
 }
@@ -62,7 +62,7 @@ struct Event {
     data: Entry,
 }
 
-impl Demo {
+impl Customers {
     /// Creates the items and customers that are missing. Gives `None` if the cluster has no `/v1`.
     pub async fn open(targets: &[Target]) -> Result<Option<(Self, Feed)>, String> {
         let mut repeater = Repeater::new(targets, 0, POLICY);

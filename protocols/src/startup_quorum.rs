@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The pods that a starting pod has heard.
 #[derive(Clone, Debug)]
-pub struct Attendance {
+pub struct StartupQuorum {
     /// The other pods, according to this pod's disk.
     peers: Vec<PodId>,
     /// The pods with numbers below this value never leave the cluster.
@@ -29,7 +29,7 @@ struct Answer {
     is_running: bool,
 }
 
-impl Attendance {
+impl StartupQuorum {
     /// Begins the roll call of the pod `me`, whose disk names these `voters` and `peers`.
     #[must_use]
     pub fn new(me: PodId, voters: BTreeSet<PodId>, peers: Vec<PodId>, stay: usize) -> Self {

@@ -16,11 +16,11 @@ pub fn of_reports(reports: &[Report]) -> Vec<String> {
     let values = |key: &'static str| reports.iter().filter_map(move |it| it.settings.get(key));
     let number = |key| values(key).filter_map(|value| value.parse::<usize>().ok()).max();
     let is_set = |key, wanted: &str| values(key).any(|value| value == wanted);
-    let mut slips = similar_names(&zones);
+    let mut hints = similar_names(&zones);
     if let Some(replicas) = number("cluster.replicas") {
         if replicas >= 4 && replicas % 2 == 0 {
             let fewer = replicas - 1;
-            slips.push(format!(
+            hints.push(format!(
                 "{replicas} replicas survive no more failures than {fewer}, and a move can depend on one zone"
             ));
         }
@@ -29,22 +29,22 @@ pub fn of_reports(reports: &[Report]) -> Vec<String> {
             && has_quorums
             && zones.len() > 1
         {
-            slips.push(format!(
+            hints.push(format!(
                 "`stock.write_quorum` is {quorum} of {replicas}, so sales can stop with the loss of one zone"
             ));
         }
     }
     if is_set("cluster.leaders", "gathered") && zones.len() > 1 && !reports.iter().all(is_on_loopback) {
-        slips.push(
+        hints.push(
             "`cluster.leaders` is gathered, which is for pods on one machine, but these pods have zones"
                 .to_owned(),
         );
     }
     let waits = values("cluster.replace_lost_after_s").filter_map(|value| value.parse::<usize>().ok());
     if let Some(seconds) = waits.filter(|it| (1..REPLACE_LOST_AFTER_MIN_S).contains(it)).min() {
-        slips.push(format!("`cluster.replace_lost_after_s` is {seconds}: a disk that is not mounted is given up before anyone notices"));
+        hints.push(format!("`cluster.replace_lost_after_s` is {seconds}: a disk that is not mounted is given up before anyone notices"));
     }
-    slips
+    hints
 }
 
 /// Zones whose names differ only in case or punctuation. kassa takes them for two zones, and may put a majority into both.
@@ -73,7 +73,7 @@ mod tests {
     use crate::operator::report::Contact;
     use expect_test::expect;
 
-    fn slips(zones: [&str; 3], host: &str, settings: &[(&str, &str)]) -> Vec<String> {
+    fn hints(zones: [&str; 3], host: &str, settings: &[(&str, &str)]) -> Vec<String> {
         let usual = [("cluster.replicas", "3"), ("stock.protocol", "quorum"), ("stock.write_quorum", "2")];
         of_reports(&zones.map(|zone| {
             let mut report = Report::default();
@@ -90,19 +90,19 @@ mod tests {
     fn deliberate_settings_get_no_hint() {
         let (zones, none) = (["eu-1a", "eu-1b", "eu-1c"], [""; 3]);
         let (all, gathered) = (("stock.write_quorum", "3"), ("cluster.leaders", "gathered"));
-        assert_eq!(slips(zones, "10.0.0.1", &[("cluster.replace_lost_after_s", "0")]), [""; 0]);
-        assert_eq!(slips(zones, "127.0.0.1", &[gathered, all, ("stock.protocol", "paxos")]), [""; 0]);
+        assert_eq!(hints(zones, "10.0.0.1", &[("cluster.replace_lost_after_s", "0")]), [""; 0]);
+        assert_eq!(hints(zones, "127.0.0.1", &[gathered, all, ("stock.protocol", "paxos")]), [""; 0]);
         assert_eq!(
-            slips(none, "10.0.0.1", &[gathered, all, ("cluster.replace_lost_after_s", "60")]),
+            hints(none, "10.0.0.1", &[gathered, all, ("cluster.replace_lost_after_s", "60")]),
             [""; 0]
         );
     }
 
     #[test]
     fn each_slip_is_named() {
-        let of = |setting| slips(["a", "b", "c"], "10.0.0.1", &[setting]);
+        let of = |setting| hints(["a", "b", "c"], "10.0.0.1", &[setting]);
         let lines = [
-            slips(["eu-west-1a", "EU_West_1a", "eu-west-1b"], "10.0.0.1", &[]),
+            hints(["eu-west-1a", "EU_West_1a", "eu-west-1b"], "10.0.0.1", &[]),
             of(("cluster.replicas", "4")),
             of(("stock.write_quorum", "3")),
             of(("cluster.leaders", "gathered")),

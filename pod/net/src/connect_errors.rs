@@ -16,7 +16,7 @@ const NO_SUCH_NAME: [&str; 5] = [
 /// Whether this error of [`crate::connect`] proves the address vacant: the host refuses the connection, or DNS says that the name
 /// does not exist.
 #[must_use]
-pub fn is_proved_by(error: &io::Error) -> bool {
+pub fn proves_no_listener(error: &io::Error) -> bool {
     error.kind() == ErrorKind::ConnectionRefused || is_unknown_name(error)
 }
 
@@ -50,7 +50,7 @@ pub async fn absolute(address: &str) -> io::Result<String> {
     let Some((pod, service)) = in_namespace(address, &resolv_conf) else { return Ok(address.to_owned()) };
     match lookup_host(&service).await.map(drop) {
         Ok(()) => Ok(format!("{pod}.{service}")),
-        Err(error) if is_proved_by(&error) => Ok(address.to_owned()),
+        Err(error) if proves_no_listener(&error) => Ok(address.to_owned()),
         Err(error) => Err(error),
     }
 }
@@ -71,21 +71,25 @@ mod tests {
     use std::time::Duration;
 
     #[tokio::test]
-    async fn only_a_definite_answer_proves_a_vacancy() {
+    async fn only_a_definite_answer_proves_that_nothing_runs() {
         // The resolver knows without asking a server that no name has an empty label.
         let unknown = crate::connect("kassa..invalid:1", Duration::MAX).await.unwrap_err();
-        assert!(is_proved_by(&unknown), "{unknown}");
+        assert!(proves_no_listener(&unknown), "{unknown}");
         let servfail = "failed to lookup address information: Temporary failure in name resolution";
         for error in [io::Error::other(servfail), Errno::TIMEDOUT.into(), Errno::MFILE.into()] {
-            assert!(!is_proved_by(&error), "{error}");
+            assert!(!proves_no_listener(&error), "{error}");
         }
     }
 
     #[test]
     fn a_refusal_counts_although_the_other_ip_version_is_unusable() {
         for unusable in [Errno::NETUNREACH, Errno::ADDRNOTAVAIL, Errno::AFNOSUPPORT] {
-            assert!(is_proved_by(&std::cmp::max_by_key(Errno::CONNREFUSED.into(), unusable.into(), doubt)));
-            assert!(!is_proved_by(&unusable.into()));
+            assert!(proves_no_listener(&std::cmp::max_by_key(
+                Errno::CONNREFUSED.into(),
+                unusable.into(),
+                doubt
+            )));
+            assert!(!proves_no_listener(&unusable.into()));
         }
     }
 

@@ -3,15 +3,15 @@
 //! A fault is injected by sending a signal to a pod, or by writing a command to the pod's standard input. So only the
 //! process that started the pod can cause faults.
 //!
-//! `demo` plays the customers, and `books` compares the answers that they got with the ledger.
+//! `customers` plays the customers, and `books` compares the answers that they got with the ledger.
 
 mod books;
-mod demo;
+mod customers;
 
 use crate::http::Target;
 use crate::token::Token;
 use books::Findings;
-use demo::{Demo, Feed};
+use customers::{Customers, Feed};
 use kassa_supervisor::children::Remote;
 use kassa_supervisor::fault::PodFault;
 use kassa_terminal::fail::Exit;
@@ -76,7 +76,7 @@ impl State {
 }
 
 #[derive(Debug)]
-pub struct Trial {
+pub struct Demo {
     /// A handle for each pod that the cluster may grow to, indexed by the pod's number.
     pub pods: Vec<Remote>,
     shop: Vec<Target>,
@@ -85,7 +85,7 @@ pub struct Trial {
     state: Mutex<State>,
 }
 
-impl Trial {
+impl Demo {
     #[must_use]
     pub fn new(pods: usize, shop: Vec<impl Into<Target>>) -> Arc<Self> {
         Arc::new(Self {
@@ -146,8 +146,8 @@ impl Trial {
             if !self.state().customers {
                 continue;
             }
-            match Demo::open(&self.shop).await {
-                Ok(Some((demo, feed))) => self.serve_demo(Arc::new(demo), feed).await,
+            match Customers::open(&self.shop).await {
+                Ok(Some((customers, feed))) => self.buy_and_check(Arc::new(customers), feed).await,
                 Ok(None) => self.send_groups(|| self.clone().verify_group()).await,
                 Err(why) => {
                     let mut state = self.state();
@@ -175,20 +175,20 @@ impl Trial {
         }
     }
 
-    async fn serve_demo(self: &Arc<Self>, demo: Arc<Demo>, feed: Feed) {
-        tokio::spawn(self.clone().check_books(demo.clone(), feed));
-        self.send_groups(|| demo.clone().serve(GROUP_ORDERS)).await;
-        demo.books().close();
+    async fn buy_and_check(self: &Arc<Self>, customers: Arc<Customers>, feed: Feed) {
+        tokio::spawn(self.clone().check_books(customers.clone(), feed));
+        self.send_groups(|| customers.clone().serve(GROUP_ORDERS)).await;
+        customers.books().close();
     }
 
     /// Reads the ledger's event feed and compares it with the answers that the simulated customers got, until their last
     /// order is checked. If the feed is refused, nothing can be checked, so the customers are stopped.
-    async fn check_books(self: Arc<Self>, demo: Arc<Demo>, mut feed: Feed) {
-        while !demo.books().is_done() {
+    async fn check_books(self: Arc<Self>, customers: Arc<Customers>, mut feed: Feed) {
+        while !customers.books().is_done() {
             sleep(CHECK_EVERY).await;
-            let read = demo.read(&mut feed).await;
+            let read = customers.read(&mut feed).await;
             let mut state = self.state();
-            state.add(demo.books().take_findings());
+            state.add(customers.books().take_findings());
             if let Err(why) = read {
                 (state.customers, state.problem) = (false, Some(why));
                 return;

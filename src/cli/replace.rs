@@ -6,7 +6,7 @@
 use anyhow::Context;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use kassa_client::http::Target;
+use kassa_client::Target;
 use kassa_client::operate::{self, Cluster, LOOK_EVERY};
 use kassa_contract::request::NotReplaced;
 use kassa_contract::status::{Refill, Status};

@@ -1,5 +1,5 @@
-//! Decides which TLS servers kassa trusts. This applies to S3, to the Kubernetes API, and to the servers that `kassa webhooks`
-//! reads events from and sends them to.
+//! Decides which TLS servers kassa trusts. This applies to S3, to the Kubernetes API, to a `--url` of a command, and to the
+//! servers that `kassa webhooks` reads events from and sends them to.
 //!
 //! A user lists trusted certificates in a file. A server is accepted if its certificate is signed by a listed one, or is itself
 //! listed. The second rule is for self-signed certificates from `openssl req -x509`. rustls alone would refuse those, because
@@ -8,25 +8,30 @@
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, TrustAnchor, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 /// The DER encoding of the object identifier 2.5.4.3, which marks the common name (CN) in a certificate's subject.
 const COMMON_NAME: [u8; 5] = [6, 3, 0x55, 4, 3];
 
+/// The variable in which users name a file of further certificates to trust.
+pub const CERTIFICATES: &str = "SSL_CERT_FILE";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trust {
     /// The trusted CAs. There is at least one.
-    roots: RootCertStore,
+    roots: Vec<TrustAnchor<'static>>,
     named: Vec<CertificateDer<'static>>,
 }
 
 impl Trust {
     /// The public CAs that are built in.
     pub fn public() -> Self {
-        Self { roots: webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect(), named: Vec::new() }
+        Self { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec(), named: Vec::new() }
     }
 
     /// Trusts only the certificates in `pem`. Returns `None` if `pem` has no certificate, or a malformed one.
@@ -34,11 +39,23 @@ impl Trust {
         let named: Vec<_> = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().ok()?;
         let mut roots = RootCertStore::empty();
         named.iter().try_for_each(|certificate| roots.add(certificate.clone())).ok()?;
-        (!named.is_empty()).then_some(Self { roots, named })
+        (!named.is_empty()).then_some(Self { roots: roots.roots, named })
+    }
+
+    /// The public CAs, and the certificates in `file`, which the user has named in [`CERTIFICATES`].
+    ///
+    /// # Errors
+    /// If the file cannot be read, or is no file of certificates.
+    pub fn public_and_file(file: &Path) -> Result<Self, String> {
+        let named = format!("{CERTIFICATES} {}", file.display());
+        let pem = std::fs::read(file).map_err(|why| format!("{named} cannot be read: {why}"))?;
+        let trust =
+            Self::only(&pem).ok_or_else(|| format!("{named} is no file of certificates in PEM format"))?;
+        Ok(trust.and_public())
     }
 
     pub fn and_public(mut self) -> Self {
-        self.roots.extend(Self::public().roots.roots);
+        self.roots.extend(Self::public().roots);
         self
     }
 
@@ -54,7 +71,8 @@ impl Trust {
     }
 
     fn verifier(self) -> Verifier {
-        let builder = WebPkiServerVerifier::builder_with_provider(self.roots.into(), provider().into());
+        let roots = RootCertStore { roots: self.roots };
+        let builder = WebPkiServerVerifier::builder_with_provider(roots.into(), provider().into());
         Verifier { usual: builder.build().expect("there is a root"), named: self.named }
     }
 }
@@ -64,16 +82,27 @@ pub fn provider() -> rustls::crypto::CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
 
+fn tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a Error> {
+    // `io::Error::source` skips the error that is wrapped, so `get_ref` is needed.
+    error.downcast_ref().or_else(|| match error.downcast_ref::<io::Error>() {
+        Some(error) => tls_error(error.get_ref()?),
+        None => tls_error(error.source()?),
+    })
+}
+
 /// Why a server's certificate was refused, if that is the cause of `error`.
 pub fn refusal<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a CertificateError> {
-    if let Some(Error::InvalidCertificate(why)) = error.downcast_ref() {
-        return Some(why);
-    }
-    // `io::Error::source` skips the error that is wrapped, so `get_ref` is needed.
-    match error.downcast_ref::<io::Error>() {
-        Some(error) => refusal(error.get_ref()?),
-        None => refusal(error.source()?),
-    }
+    if let Error::InvalidCertificate(why) = tls_error(error)? { Some(why) } else { None }
+}
+
+/// What went wrong in a TLS handshake and what to do, if that is the cause of `error`.
+pub fn handshake_failure(error: &(dyn std::error::Error + 'static)) -> Option<String> {
+    Some(match refusal(error) {
+        Some(why) => format!("the server's certificate is refused ({why}): {}", advice(why, CERTIFICATES)),
+        None => {
+            format!("the TLS handshake has failed ({}): a pod's own ports take only http", tls_error(error)?)
+        }
+    })
 }
 
 /// Tells the user what to do about a refused certificate. `setting` is where the user names trusted certificates.

@@ -1,7 +1,7 @@
 //! Reads a pod's log back into its node, before the event loop starts.
 
 use super::clock::Clock;
-use super::probation;
+use super::split_brain;
 use super::stores::Stores;
 use kassa_contract::zone::Zone;
 use kassa_node::Node;

@@ -1,7 +1,7 @@
 //! Collects the status of all pods: from the addresses that the user gave, and through those from the remaining pods.
 //!
-//! A pod's port for operators can fetch the status of the other pods. Its port for shops cannot. Through that port, another pod
-//! counts as alive if the asked pod receives its messages. Such a pod is called *heard*.
+//! If no pod passes on the others' status, another pod counts as alive while the asked pod receives its messages.
+//! Such a pod is called *heard*.
 
 use super::{Holds, holds};
 use futures_util::future::join_all;
@@ -87,7 +87,7 @@ impl Survey {
         Err(fail::impossible(match most_telling {
             Some((url, NoStatus::Denied(why) | NoStatus::Other(why))) => format!("{url}: {why}"),
             Some((url, NoStatus::Silent(why))) => {
-                format!("no cluster at {url}: {why}\nstart one with `kassa up`, or name a pod with --url")
+                why.explain(url, "start one with `kassa up`, or name a pod with --url")
             }
             None => "no pod to ask".to_owned(),
         }))

@@ -7,6 +7,7 @@ mod books;
 mod certificates;
 mod collector;
 mod durability;
+mod https;
 mod import;
 mod import_files;
 mod interrupted;

@@ -1,6 +1,7 @@
 //! Reads the ledger of a running cluster, over the operators' port of any pod that answers.
 
-use crate::http::{Connection, Reply, Request, Target, is_transient};
+use crate::Target;
+use crate::http::{Connection, Reply, Request, is_transient};
 use crate::operate;
 use kassa_books::backup::levels;
 use kassa_books::cut::Cut;
@@ -85,9 +86,8 @@ impl Remote {
         let (pod, idle) = (&self.pods[at], self.idle.borrow_mut().pop_if(|(of, _)| *of == at));
         let mut connection = idle.map_or_else(|| Connection::new(pod), |(_, connection)| connection);
         let answer = connection.send(&Request::new("POST", path), POD_WAIT).await;
-        let (status, body) = answer.map_err(|why| {
-            (None, format!("no cluster at {}: {why}\nname a pod that runs with --url", pod.url()))
-        })?;
+        let (status, body) =
+            answer.map_err(|why| (None, why.explain(&pod.url(), "name a pod that runs with --url")))?;
         let failed = |why: &str| (Some(status), format!("{}: {why}", pod.url()));
         let value = match status {
             200 => postcard::from_bytes(&body)

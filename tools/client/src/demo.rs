@@ -8,7 +8,7 @@
 mod books;
 mod customers;
 
-use crate::http::Target;
+use crate::Target;
 use crate::token::Token;
 use books::Findings;
 use customers::{Customers, Feed};

@@ -1,14 +1,11 @@
 //! One request to one port of a cluster. Nothing in this file repeats a request that may have been sent.
 
-use crate::token::Token;
+use crate::target::Target;
 use kassa_contract::text::escape;
-use kassa_net::http;
-use kassa_net::trust::Trust;
-use kassa_terminal::fail::{self, Failure};
-use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, HOST};
+use kassa_net::{http, trust};
+use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use serde_json::value::RawValue;
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The largest response body that is read. Even `/status` of the largest cluster is much smaller.
@@ -16,111 +13,14 @@ pub const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// How long the client waits for an answer. This exceeds a pod's longest request deadline (60 s), so that the pod reports
 /// its own time-out first.
 pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(70);
-/// An address that accepts no connection for this long is skipped, if its host has another address.
-pub const CONNECT_WAIT: Duration = Duration::from_millis(400);
-/// A dummy host name for the URLs that reqwest is given. [`Connection`] makes this name resolve to the one address that it
-/// wants to try, and puts the real name into the `Host` header.
-const PLACEHOLDER_HOST: &str = "pod.invalid";
+/// The time to connect to a host with several addresses. Each address gets its share, so that a silent one is skipped.
+const CONNECT_TO_ANY_WITHIN: Duration = Duration::from_secs(3);
 /// The body of a 404 that the client returns without asking a pod, for a path that the URL parser would rewrite, such as one
 /// with `..`. No route has such a path.
 const NO_SUCH_PATH: &str =
     r#"{"status":404,"code":"no_such_path","detail":"no such path: `.` and `..` are not ids"}"#;
 
-/// Where requests go (`http://host:port`, without a path), and the token that they carry.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
-    /// Every address of the host, the preferred one first.
-    addresses: Vec<SocketAddr>,
-    host: String,
-    token: Option<Token>,
-}
-
 impl Target {
-    /// Looks up the host of the URL. A connection later goes to the first address that accepts it.
-    ///
-    /// # Errors
-    /// If `url` does not have the form `http://host:port`, or its host is unknown. The scheme and the port are optional.
-    pub fn parse(url: &str) -> Result<Self, Failure> {
-        let bad = |why: &str| fail::usage(format!("--url {url}: {why}; it looks like http://127.0.0.1:8000"));
-        let rest = match url.split_once("://") {
-            Some(("http", rest)) => rest,
-            Some(_) => return Err(bad("only http is spoken here")),
-            None => url,
-        };
-        let host = rest.strip_suffix('/').unwrap_or(rest);
-        if host.is_empty() || host.contains(['/', '?', '#', '@', ' ']) {
-            return Err(bad("a host and a port are all it may have"));
-        }
-        // The colons of `[::1]` do not begin a port.
-        let (name, port) = host.rsplit_once(':').filter(|_| !host.ends_with(']')).unwrap_or((host, "80"));
-        let port = port.parse::<u16>().map_err(|_| bad("the port is no number up to 65535"))?;
-        let found = (name.trim_matches(['[', ']']), port).to_socket_addrs();
-        let addresses: Vec<SocketAddr> = found.map_err(|_| bad("the host is not known"))?.collect();
-        if addresses.is_empty() {
-            Err(bad("the host has no address"))
-        } else {
-            Ok(Self { addresses, host: host.to_owned(), token: None })
-        }
-    }
-
-    /// Splits a target whose host name resolves to several pods into one target for each pod.
-    ///
-    /// A pod may have both an IPv4 and an IPv6 address, and listen on only one. So only the addresses of one family are
-    /// used: the first family in which some address accepts a connection. Finding that family blocks the thread.
-    pub fn into_pods(self) -> Vec<Self> {
-        let family = |is_ipv4: bool| -> BTreeSet<SocketAddr> {
-            self.addresses.iter().copied().filter(|address| address.is_ipv4() == is_ipv4).collect()
-        };
-        let prefers_ipv4 = self.addresses[0].is_ipv4();
-        let (preferred, other) = (family(prefers_ipv4), family(!prefers_ipv4));
-        if preferred.len() == 1 && other.len() <= 1 {
-            return vec![self];
-        }
-        let accepts = |family: &BTreeSet<SocketAddr>| {
-            family.iter().any(|address| std::net::TcpStream::connect_timeout(address, CONNECT_WAIT).is_ok())
-        };
-        let pods =
-            if other.is_empty() || accepts(&preferred) || !accepts(&other) { preferred } else { other };
-        pods.into_iter().map(|address| Self::at(address).with_token(self.token())).collect()
-    }
-
-    fn at(address: SocketAddr) -> Self {
-        Self { addresses: vec![address], host: address.to_string(), token: None }
-    }
-
-    /// A port of this machine.
-    pub fn local(port: u16) -> Self {
-        Self::at(SocketAddr::from(([127, 0, 0, 1], port)))
-    }
-
-    /// Whether the two targets have an IP address and port in common, even if their host names differ.
-    pub fn shares_address(&self, other: &Self) -> bool {
-        self.addresses.iter().any(|address| other.addresses.contains(address))
-    }
-
-    pub fn url(&self) -> String {
-        format!("http://{}", self.host)
-    }
-
-    /// Returns this target, changed to send `token` with its requests.
-    #[must_use]
-    pub fn with_token(self, token: Option<&Token>) -> Self {
-        Self { token: token.cloned(), ..self }
-    }
-
-    pub const fn token(&self) -> Option<&Token> {
-        self.token.as_ref()
-    }
-
-    pub fn addresses(&self) -> &[SocketAddr] {
-        &self.addresses
-    }
-
-    /// The value of the `Host` header.
-    pub fn host(&self) -> &str {
-        &self.host
-    }
-
     /// Sends one GET request, on a new connection.
     ///
     /// # Errors
@@ -157,13 +57,12 @@ impl Request {
 
     /// Builds the request's URL. Returns `None` if the URL parser would change the path, as it does with `/a/../b` and
     /// `/a/%2e%2e/b`.
-    fn url(&self) -> Option<String> {
+    fn url(&self, target: &Target) -> Option<String> {
         let is_dots =
             |segment: &str| matches!(&*segment.to_ascii_lowercase().replace("%2e", "."), "." | "..");
         let mut segments = self.path.split(['?', '#']).next()?.strip_prefix('/')?.split('/');
         // Escape backslashes, because the URL parser would turn them into slashes.
-        (!segments.any(is_dots))
-            .then(|| format!("http://{PLACEHOLDER_HOST}{}", self.path.replace('\\', "%5C")))
+        (!segments.any(is_dots)).then(|| format!("{}{}", target.base(), self.path.replace('\\', "%5C")))
     }
 }
 
@@ -212,8 +111,9 @@ pub(crate) const fn is_transient(status: u16) -> bool {
     matches!(status, 429 | 503 | 504)
 }
 
-/// How a request ended without an answer. After `Refused` nothing was sent. In the other cases the outcome is unknown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+/// How a request ended without an answer. After `Refused` and `Tls` nothing was sent. In the other cases the outcome is
+/// unknown.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Broken {
     #[error("connection refused")]
     Refused,
@@ -223,12 +123,15 @@ pub enum Broken {
     TimedOut,
     #[error("the answer is not HTTP")]
     Malformed,
+    /// The TLS handshake has failed. The text says why, and what to do.
+    #[error("{0}")]
+    Tls(String),
 }
 
 impl Broken {
     fn of(error: reqwest::Error) -> Self {
         if error.is_connect() {
-            Self::Refused
+            trust::handshake_failure(&error).map_or(Self::Refused, Self::Tls)
         } else if http::cause(&error).downcast_ref().is_some_and(hyper::Error::is_parse) {
             Self::Malformed
         } else {
@@ -236,10 +139,19 @@ impl Broken {
         }
     }
 
+    /// The message for a command that reaches no cluster at `url`. `advice` says how to find a cluster.
+    pub fn explain(&self, url: &str, advice: &str) -> String {
+        if let Self::Tls(why) = self {
+            format!("{url}: {why}")
+        } else {
+            format!("no cluster at {url}: {self}\n{advice}")
+        }
+    }
+
     /// The name of this failure in the reports of `bench`.
-    pub const fn word(self) -> &'static str {
+    pub const fn word(&self) -> &'static str {
         match self {
-            Self::Refused => "connection_refused",
+            Self::Refused | Self::Tls(_) => "connection_refused",
             Self::Closed => "connection_closed",
             Self::TimedOut => "no_answer",
             Self::Malformed => "not_http",
@@ -249,9 +161,8 @@ impl Broken {
 
 /// A keep-alive connection to a target. The first request opens it, and so does the first request after a failure.
 pub struct Connection {
-    /// The target, whose addresses are rotated so that the one that last accepted a connection comes first.
     target: Target,
-    /// The client for the target's first address. `None` unless the last request got an answer.
+    /// `None` unless the last request got an answer.
     client: Option<reqwest::Client>,
 }
 
@@ -273,26 +184,12 @@ impl Connection {
     /// # Errors
     /// If no answer comes `within` that time.
     pub async fn send(&mut self, request: &Request, within: Duration) -> Result<(u16, Vec<u8>), Broken> {
-        let try_each_address = Box::pin(async {
-            for _ in 1..self.target.addresses.len() {
-                match self.exchange(request, Some(CONNECT_WAIT)).await {
-                    Err(Broken::Refused) => self.target.addresses.rotate_left(1),
-                    answer => return answer,
-                }
-            }
-            self.exchange(request, None).await
-        });
-        tokio::time::timeout(within, try_each_address).await.unwrap_or(Err(Broken::TimedOut))
+        tokio::time::timeout(within, Box::pin(self.exchange(request))).await.unwrap_or(Err(Broken::TimedOut))
     }
 
-    /// Sends the request to the first address.
-    async fn exchange(
-        &mut self,
-        request: &Request,
-        connect_wait: Option<Duration>,
-    ) -> Result<(u16, Vec<u8>), Broken> {
-        let Some(url) = request.url() else { return Ok((404, NO_SUCH_PATH.into())) };
-        let client = self.client.take().unwrap_or_else(|| self.new_client(connect_wait));
+    async fn exchange(&mut self, request: &Request) -> Result<(u16, Vec<u8>), Broken> {
+        let Some(url) = request.url(&self.target) else { return Ok((404, NO_SUCH_PATH.into())) };
+        let client = self.client.take().unwrap_or_else(|| self.new_client());
         let response = self.encode(&client, &url, request).send().await.map_err(Broken::of)?;
         let status = response.status().as_u16();
         let body = http::read_body(response, ANSWER_BYTES_MAX)
@@ -303,18 +200,19 @@ impl Connection {
         Ok((status, body))
     }
 
-    fn new_client(&self, connect_wait: Option<Duration>) -> reqwest::Client {
-        let mut builder = http::builder(Trust::public().client_config()).http1_title_case_headers();
-        if let Some(wait) = connect_wait {
-            builder = builder.connect_timeout(wait);
+    fn new_client(&self) -> reqwest::Client {
+        let addresses = self.target.addresses();
+        let mut builder = http::builder(self.target.trust().client_config()).http1_title_case_headers();
+        if addresses.len() > 1 {
+            builder = builder.connect_timeout(CONNECT_TO_ANY_WITHIN);
         }
-        builder.resolve(PLACEHOLDER_HOST, self.target.addresses[0]).build().expect("the settings are valid")
+        builder.resolve_to_addrs(self.target.name(), addresses).build().expect("the settings are valid")
     }
 
     fn encode(&self, client: &reqwest::Client, url: &str, request: &Request) -> reqwest::RequestBuilder {
         let method = request.method.parse().expect("an HTTP method");
-        let mut builder = client.request(method, url).header(HOST, &self.target.host);
-        if let Some(token) = &self.target.token {
+        let mut builder = client.request(method, url);
+        if let Some(token) = self.target.token() {
             builder = builder.bearer_auth(token.secret());
         }
         if let Some(key) = &request.key {
@@ -331,6 +229,8 @@ impl Connection {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Token;
+    use crate::target::tests::dual_stack_name;
     use std::io::{BufRead, BufReader, Write};
     use std::thread::JoinHandle;
 
@@ -358,7 +258,7 @@ mod tests {
             ("HTTP/1.1 307 X\r\nlocation: /b\r\ncontent-length: 0\r\n\r\n", Ok(Reply::new(307, b""))),
         ] {
             let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-            let target = Target::at(listener.local_addr().unwrap());
+            let target = Target::local(listener.local_addr().unwrap().port());
             serve(listener, vec![answer]);
             assert_eq!(target.get("/a", ANSWER_WAIT_MAX).await, expected, "{answer}");
         }
@@ -366,8 +266,14 @@ mod tests {
 
     #[test]
     fn a_path_never_becomes_another_one() {
-        let sent =
-            |path| Some(reqwest::Url::parse(&Request::new("GET", path).url()?).unwrap().path().to_owned());
+        let sent = |path| {
+            Some(
+                reqwest::Url::parse(&Request::new("GET", path).url(&Target::local(1))?)
+                    .unwrap()
+                    .path()
+                    .to_owned(),
+            )
+        };
         for path in ["/a/../b", "/a/%2E%2e/b", "/a/.?b", "/a/.%2e", "*", ""] {
             assert_eq!(sent(path), None, "{path}");
         }
@@ -385,31 +291,9 @@ mod tests {
         assert_eq!(json_field(object, "paid"), None);
     }
 
-    #[test]
-    fn targets_are_urls_without_a_path() {
-        assert_eq!(Target::parse("http://127.0.0.1:8000/").expect("a URL"), Target::local(8000));
-        assert_eq!(Target::parse("127.0.0.1:8000").expect("short"), Target::local(8000));
-        for bad in ["https://127.0.0.1:1", "http://", "http://127.0.0.1:x", "http://127.0.0.1:1/orders"] {
-            assert!(Target::parse(bad).is_err(), "{bad}");
-        }
-        for (url, address) in [("http://[::1]:8000", "[::1]:8000"), ("http://[::1]", "[::1]:80")] {
-            assert_eq!(Target::parse(url).expect(url).addresses, [address.parse().unwrap()]);
-        }
-    }
-
-    /// Starts `pods` listeners on IPv4. Returns them with a target that lists an unused IPv6 address for each, before the
-    /// IPv4 addresses.
-    fn dual_stack_name(pods: usize) -> (Target, Vec<std::net::TcpListener>) {
-        let listeners: Vec<_> =
-            (0..pods).map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let ipv4 = listeners.iter().map(|listener| listener.local_addr().unwrap());
-        let ipv6 = ipv4.clone().map(|address| (std::net::Ipv6Addr::LOCALHOST, address.port()).into());
-        (Target { addresses: ipv6.chain(ipv4).collect(), host: "pods".to_owned(), token: None }, listeners)
-    }
-
     #[tokio::test]
     async fn a_connection_goes_to_the_address_that_accepts() {
-        let (name, mut listeners) = dual_stack_name(1);
+        let (name, mut listeners) = dual_stack_name("http://pods/shop/", 1);
         let [pod] = name.with_token(Some(&Token::new("secret").unwrap())).into_pods().try_into().unwrap();
         let server = serve(listeners.remove(0), vec!["HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok"; 2]);
         let (mut connection, request) = (Connection::new(&pod), Request::post("/a".into(), "k".into()));
@@ -418,7 +302,7 @@ mod tests {
         }
         let lines = server.join().unwrap();
         for line in [
-            "POST /a HTTP/1.1",
+            "POST /shop/a HTTP/1.1",
             "Host: pods",
             "Authorization: Bearer secret",
             "Idempotency-Key: k",
@@ -426,13 +310,5 @@ mod tests {
         ] {
             assert!(lines.contains(&line.to_owned()), "{line}: {lines:?}");
         }
-    }
-
-    #[test]
-    fn the_pods_of_a_name_are_those_of_the_family_that_accepts() {
-        let (name, listeners) = dual_stack_name(3);
-        let listening: BTreeSet<_> =
-            listeners.iter().map(|listener| listener.local_addr().unwrap()).collect();
-        assert_eq!(name.into_pods(), listening.into_iter().map(Target::at).collect::<Vec<_>>());
     }
 }

@@ -23,9 +23,10 @@ pub mod place;
 pub mod progress;
 pub mod repeat;
 pub mod status;
+mod target;
 mod token;
 
-pub use http::Target;
+pub use target::{CONNECT_WAIT, Target};
 pub use token::Token;
 
 use anyhow::Context;

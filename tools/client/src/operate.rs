@@ -1,6 +1,7 @@
 //! Sends the commands of operators, such as `drain` and `scale`. Any running pod takes them.
 
-use crate::http::{Broken, Connection, Reply, Request, Target, is_transient};
+use crate::Target;
+use crate::http::{Broken, Connection, Reply, Request, is_transient};
 use crate::place;
 use crate::status::{self, NoStatus};
 use anyhow::Context;
@@ -89,7 +90,7 @@ pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
             }
             Ok(reply) => return Err(fail::impossible(format!("{url}: {}", reply.detail())).into()),
             Err(broken) => {
-                let why = format!("no cluster at {url}: {broken}\nname a pod that lives with --url");
+                let why = broken.explain(&url, "name a pod that runs with --url");
                 return Err(fail::impossible(why).into());
             }
         }
@@ -100,9 +101,13 @@ pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
 /// Reads the JSON at `path`. Gives `None` if the pod does not answer.
 ///
 /// # Errors
-/// If the status is not 200, or the body is not a `T`.
+/// If TLS fails, the status is not 200, or the body is not a `T`.
 pub async fn get<T: DeserializeOwned>(pod: &Target, path: &str) -> anyhow::Result<Option<T>> {
-    let Ok(answer) = pod.get(path, GET_WAIT).await else { return Ok(None) };
+    let answer = match pod.get(path, GET_WAIT).await {
+        Ok(answer) => answer,
+        Err(Broken::Tls(why)) => return Err(fail::impossible(format!("{}: {why}", pod.url())).into()),
+        Err(_) => return Ok(None),
+    };
     if answer.status != 200 {
         return Err(fail::impossible(format!("{}: {}", pod.url(), answer.detail())).into());
     }
@@ -112,10 +117,12 @@ pub async fn get<T: DeserializeOwned>(pod: &Target, path: &str) -> anyhow::Resul
 /// The status of a pod, or `None` if the pod gives none.
 ///
 /// # Errors
-/// If the pod refuses the token.
+/// If the pod refuses the token, or TLS fails.
 pub async fn status(pod: &Target) -> anyhow::Result<Option<Status>> {
     match status::of(pod).await {
-        Err(NoStatus::Denied(why)) => Err(fail::impossible(format!("{}: {why}", pod.url())).into()),
+        Err(NoStatus::Denied(why) | NoStatus::Silent(Broken::Tls(why))) => {
+            Err(fail::impossible(format!("{}: {why}", pod.url())).into())
+        }
         answer => Ok(answer.ok()),
     }
 }
@@ -146,7 +153,7 @@ struct ReportedStatus {
 }
 
 /// Fetches `/reports`, in which `pod` collects the status of itself and of all pods that it reaches. Empty if the request
-/// fails, as it does on the shops' port.
+/// fails.
 pub async fn reports<T: DeserializeOwned>(pod: &Target) -> Vec<T> {
     get(pod, "/reports").await.ok().flatten().unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! Finds a running cluster: by `--url`, else by the file that `kassa up` writes, else on the default ports.
 
-use crate::http::Target;
+use crate::Target;
 use crate::token::Token;
 use kassa_supervisor::files::write_whole;
 use kassa_terminal::fail;

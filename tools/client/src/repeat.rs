@@ -3,7 +3,8 @@
 //! After 429 or 503 nothing was done. After 504 or a broken connection the outcome is unknown. In both cases it is safe to send the
 //! same request with the same idempotency key again, to any pod.
 
-use crate::http::{ANSWER_WAIT_MAX, Connection, Reply, Request, Target};
+use crate::Target;
+use crate::http::{ANSWER_WAIT_MAX, Connection, Reply, Request};
 use kassa_net::Backoff;
 use kassa_terminal::fail;
 use std::time::{Duration, Instant};
@@ -70,11 +71,8 @@ pub async fn reach(targets: &[Target]) -> anyhow::Result<()> {
     for target in targets.iter().cycle() {
         let Err(broken) = target.get("/healthz", REACH_WITHIN).await else { return Ok(()) };
         if started.elapsed() > REACH_WITHIN {
-            return Err(fail::impossible(format!(
-                "no cluster at {}: {broken}\nstart one with `kassa up`, or say where it is with --url",
-                target.url()
-            ))
-            .into());
+            let advice = "start one with `kassa up`, or say where it is with --url";
+            return Err(fail::impossible(broken.explain(&target.url(), advice)).into());
         }
         tokio::time::sleep(REACH_PAUSE).await;
     }

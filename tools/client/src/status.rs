@@ -1,6 +1,7 @@
 //! Reads `/status` from pods.
 
-use crate::http::{Broken, Target};
+use crate::Target;
+use crate::http::Broken;
 use kassa_contract::status::{PlanStatus, Status};
 use std::collections::BTreeMap;
 use std::time::Duration;

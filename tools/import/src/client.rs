@@ -2,7 +2,8 @@
 
 use super::header::Kind;
 use anyhow::{Context, anyhow, bail};
-use kassa_client::http::{Reply, Request, Target};
+use kassa_client::Target;
+use kassa_client::http::{Reply, Request};
 use kassa_client::repeat::{self, Policy, REPEAT_FOR, Repeater};
 use kassa_contract::money::Money;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};

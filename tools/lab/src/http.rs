@@ -3,10 +3,10 @@
 //! The load generator shares the machine with the servers that it measures, so this client only finds the status and the body. It
 //! never retries: the caller sees every broken connection. The product's commands use [`kassa_client`] instead.
 
-use kassa_client::Token;
-use kassa_client::http::{ANSWER_BYTES_MAX, CONNECT_WAIT};
+use kassa_client::http::ANSWER_BYTES_MAX;
 pub use kassa_client::http::{ANSWER_WAIT_MAX, Broken, Reply as Kept};
-use kassa_terminal::fail::Failure;
+use kassa_client::{CONNECT_WAIT, Token};
+use kassa_terminal::fail::{self, Failure};
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::{PoisonError, RwLock};
@@ -32,7 +32,21 @@ pub fn send_token(token: &str) -> Result<(), Failure> {
 
 /// Where the laboratory's requests go. They carry the token of [`send_token`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target(pub(crate) kassa_client::Target);
+pub struct Target(kassa_client::Target);
+
+impl TryFrom<kassa_client::Target> for Target {
+    type Error = Failure;
+
+    fn try_from(target: kassa_client::Target) -> Result<Self, Failure> {
+        if target.is_plain() {
+            return Ok(Self(target));
+        }
+        Err(fail::usage(format!(
+            "--url {}: this command supports neither https nor a path prefix\nname the http port of a pod or of its nginx",
+            target.url()
+        )))
+    }
+}
 
 impl From<Target> for kassa_client::Target {
     fn from(target: Target) -> Self {
@@ -49,9 +63,9 @@ impl Target {
     /// See [`kassa_client::Target::parse`].
     ///
     /// # Errors
-    /// If the text is no such URL, or its host is unknown.
+    /// If the text is no http URL without a path, or its host is unknown.
     pub fn parse(url: &str) -> Result<Self, Failure> {
-        kassa_client::Target::parse(url).map(Self)
+        kassa_client::Target::parse(url)?.try_into()
     }
 
     /// A port of this machine.

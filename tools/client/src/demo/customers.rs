@@ -4,7 +4,8 @@
 //! refused for lack of units or credit. So the demo keeps showing some refusals, but never leaves the shop sold out for good.
 
 use super::books::{Books, Entry, Sale};
-use crate::http::{Reply, Request, Target};
+use crate::Target;
+use crate::http::{Reply, Request};
 use crate::repeat::{Policy, Repeater};
 use kassa_contract::money::Money;
 use rand::seq::IndexedRandom;

@@ -1,8 +1,8 @@
 //! Explains a failed request: what was asked, what the server said, and which setting helps. No text has credentials.
 
-use super::http::CERTIFICATES;
 use super::{RETRIES_WITHIN, SECRETS, variables};
 use kassa_net::trust;
+use kassa_net::trust::CERTIFICATES;
 use object_store::RetryError;
 use std::error::Error;
 

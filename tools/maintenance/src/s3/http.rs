@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use hyper::{HeaderMap, Method};
-use kassa_net::trust::{self, Trust};
+use kassa_net::trust::{self, CERTIFICATES, Trust};
 use kassa_terminal::exit::say;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
@@ -17,7 +17,6 @@ use std::time::Duration;
 pub const REQUEST_WAIT: Duration = Duration::from_secs(120);
 /// The same time-out as in the default client of `object_store`.
 const CONNECT_WAIT: Duration = Duration::from_secs(5);
-pub const CERTIFICATES: &str = "SSL_CERT_FILE";
 
 #[derive(Debug)]
 pub struct Connector;
@@ -78,13 +77,10 @@ impl Service {
     }
 
     fn trusting(&self, file: PathBuf) -> Result<HttpClient, String> {
-        let unusable = |why: &dyn std::fmt::Display| {
-            format!("the server's certificate is refused, and {CERTIFICATES} {} {why}", file.display())
-        };
-        let pem = std::fs::read(&file).map_err(|why| unusable(&format_args!("cannot be read: {why}")))?;
-        let trust = Trust::only(&pem).ok_or_else(|| unusable(&"is no file of certificates in PEM format"))?;
+        let trust = Trust::public_and_file(&file)
+            .map_err(|why| format!("the server's certificate is refused, and {why}"))?;
         let mut builder = reqwest::Client::builder()
-            .tls_backend_preconfigured(trust.and_public().client_config())
+            .tls_backend_preconfigured(trust.client_config())
             .user_agent(concat!("kassa/", env!("CARGO_PKG_VERSION")))
             .https_only(true)
             .http1_only()

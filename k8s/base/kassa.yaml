@@ -65,7 +65,7 @@ spec:
           # Any key of `kassa serve --print-config` can be set like this.
           env:
             - {name: KASSA_POD, value: hostname}
-            # Pods continue this pattern up to kassa-63. Those of release 0.1.0 know only the listed ones.
+            # Pods continue this pattern up to kassa-63.
             - name: KASSA_PEERS
               value: "0=kassa-0.kassa-fabric:8200,1=kassa-1.kassa-fabric:8200,2=kassa-2.kassa-fabric:8200,\
                 3=kassa-3.kassa-fabric:8200,4=kassa-4.kassa-fabric:8200,5=kassa-5.kassa-fabric:8200"

@@ -98,7 +98,7 @@ describe("a payment", () => {
   test("that charges a paid order again is to be refunded, and no other stray is kept beside another payment", async () => {
     const { order } = await sell();
     const second = await authorize(order, { capture_method: "automatic" });
-    assert.match(await textOf(second), RegExp(`has succeeded, the customer has paid twice: refund ${second} `));
+    assert.match(await textOf(second), RegExp(`the customer has paid twice:(\n- .*)*\n- .*refund ${second} in `));
     const unknown = await authorize(order, { metadata: { kassa_order: "A".repeat(order.ref.length) } });
     assert.match(await textOf(unknown), /gets the goods, and no other payment pays for them, capture/);
   });

@@ -15,13 +15,15 @@ const HAS_NOT_PAID = /In kassa This payment has not paid the order/;
 const UNCERTAIN = /In kassa It is uncertain whether/;
 const SUM = /The card&#39;s part/;
 
-async function pageOf(cards: KassaStripe): Promise<string> {
+async function htmlOf(cards: KassaStripe): Promise<string> {
   const secret = variablesWith().KASSA_STRIPE_SECRET;
   const app = routes(cards, secret);
   const signIn = await app.request("/staff/", { method: "POST", body: new URLSearchParams({ secret }) });
   const page = await app.request("/staff/", { headers: { Cookie: signIn.headers.get("Set-Cookie")!.split(";")[0]! } });
-  return (await page.text()).replace(/<.*?>/g, " ").replace(/\s+/g, " ");
+  return page.text();
 }
+
+const pageOf = async (cards: KassaStripe) => (await htmlOf(cards)).replace(/<.*?>/g, " ").replace(/\s+/g, " ");
 
 /** The one matter of this payment, with the page of a worker that has no other. */
 async function list(payment: string) {
@@ -36,7 +38,7 @@ async function refundAsTold(payment: string, amount: number) {
   const { next_step, order, page } = await list(payment);
   assert.match(page, HAS_NOT_PAID);
   assert.doesNotMatch(page, SUM);
-  const [, before = "", named] = next_step.match(/^(.*?)refund (pi_\w+) in Stripe's dashboard/) ?? [];
+  const [, before = "", named] = next_step.match(/^(.*?)refund (pi_\w+) in Stripe's dashboard/s) ?? [];
   assert.equal(named, payment, next_step);
   assert.doesNotMatch(before, /dismiss|capture/i);
   const { version } = await kassa.getOrderByRef(order!.ref);
@@ -71,15 +73,44 @@ test("a second payment that is charged has staff look at the first, which the of
   const matter = await list(second);
   assert.equal(matter.id, id, "a dismissal lasts");
   assert.match(matter.next_step, /^Check the office's order history and both payments at Stripe; wait while a /);
-  assert.match(matter.next_step, /less what went back for the double charge, by card or as store credit/);
+  const beforeRefund = matter.next_step.split(`refund ${second}`)[0]!;
+  assert.match(beforeRefund, /subtract what went back for the double charge, by card or as store credit/);
   const beforeDismissal = matter.next_step.split("dismiss")[0]!;
   assert.match(beforeDismissal, RegExp(`later refunds in the office as usual, and from ${second} only what the `));
+});
+
+test("each branch of the step for a second payment has lines of its own, also on the page, and the log has one line", async () => {
+  const { order } = await placeHold();
+  const [first, second] = [await authorize(order, AUTOMATIC), await authorize(order, AUTOMATIC)];
+  const log: string[] = [];
+  const cards = open({}, (line) => log.push(line));
+  await cards.settle(first);
+  const [, paidTwice = "", paidOnce = ""] = (await cards.settle(second)).matters[0]!.next_step.split(/\n(?=If )/);
+  assert.match(paidTwice, RegExp(`^If "${first}" has succeeded, the customer has paid twice:\n`));
+  assert.match(paidTwice, /^- Do not subtract money for returned goods\.$/m);
+  assert.match(paidTwice, RegExp(`^- .*refund ${second} in Stripe's dashboard, and nothing in kassa\\.$`, "m"));
+  assert.match(
+    paidOnce,
+    RegExp(`^If the customer has not paid twice:\n- If the customer gets no goods, refund ${second} `),
+  );
+
+  const lists = [...(await htmlOf(cards)).matchAll(/<p>If [^<]*:<\/p><ul>(.*?)<\/ul>/g)];
+  const shown = lists.map(([, items]) => items!.replaceAll("&#39;", "'").match(/(?<=<li>).*?(?=<\/li>)/g));
+  assert.deepEqual(
+    shown,
+    [paidTwice, paidOnce].map((branch) => branch.split("\n- ").slice(1)),
+  );
+  assert.match(log.join("\n"), /^ALERT .* paid twice: - From the amount .* not paid twice: - If /m);
 });
 
 test("a second payment that is only authorized is to be cancelled, whatever became of the first", async () => {
   const { order } = await placeHold();
   const second = await stripe.paymentIntents.retrieve(await authorize(order));
-  assert.match(stepForStray(second, await capture(order, "pi_first")), /^If .* the customer has paid twice: cancel /);
+  const step = stepForStray(second, await capture(order, "pi_first"));
+  assert.match(
+    step,
+    /^If .* the customer has paid twice:\n- Cancel pi_\w+ in Stripe's dashboard, and nothing in kassa/,
+  );
 });
 
 test("a refund that requires an action waits for the customer", async () => {

@@ -182,7 +182,8 @@ export class Agenda {
     const before = this.#state.matters[subject] ?? [];
     this.#state.matters[subject] = matters.map((matter) => {
       const known = before.find(({ id }) => id === matter.id);
-      if (!known) this.#systems.log(`ALERT ${matter.id} about ${subject}: ${matter.problem} ${matter.next_step}`);
+      const step = matter.next_step.replaceAll("\n", " ");
+      if (!known) this.#systems.log(`ALERT ${matter.id} about ${subject}: ${matter.problem} ${step}`);
       return { ...known, ...matter, since: known?.since ?? new Date().toISOString() };
     });
     if (matters.length === 0) delete this.#state.matters[subject];

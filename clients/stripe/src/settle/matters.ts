@@ -37,6 +37,7 @@ export interface Matter {
   amount: string | null;
   currency: string | null;
   problem: string;
+  /** Plain text. A step with branches has several lines, and each action of a branch begins with "- ". */
   next_step: string;
   /** As they were when the matter was last found. A matter that kassa-stripe 0.5.0 has listed lacks them. */
   figures?: Figures;

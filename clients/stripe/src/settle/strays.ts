@@ -109,16 +109,24 @@ export function stepForStray(payment: Stripe.PaymentIntent, order: Order | undef
   if (order.reference === null || order.reference === id) {
     return `${keep} If the customer gets no goods for this payment, ${undo}.`;
   }
-  const first = quote(order.reference);
   const isOther = isPaymentId(order.reference) ? "" : "is another payment and ";
-  const paidTwice = `If ${first} ${isOther}has succeeded, the customer has paid twice: ${undo}`;
-  if (status !== "succeeded") return `${paidTwice}, and nothing in kassa. Otherwise, unless ${undoOrKeep}`;
-  // A refund in the office goes to the first payment, also one that staff have meant for the second.
-  const look = "Check the office's order history and both payments at Stripe; wait while a dispute is open.";
-  const less = "less what went back for the double charge, by card or as store credit";
-  // The office refunds no more than the order's total, and has counted what went back for the double charge.
-  const later = `Make later refunds in the office as usual, and from ${id} only what the office cannot.`;
-  return `${look} ${paidTwice}, ${less}. ${later} If nothing is left to refund, dismiss this matter. Continue only if the customer has not paid twice: if the customer gets nothing, refund ${id}. ${keep}`;
+  const ifPaidTwice = `If ${quote(order.reference)} ${isOther}has succeeded, the customer has paid twice:`;
+  const otherwise = ["If the customer has not paid twice:", `- If the customer gets no goods, ${undo}.`, `- ${keep}`];
+  if (status !== "succeeded") {
+    return [ifPaidTwice, `- Cancel ${id} in Stripe's dashboard, and nothing in kassa.`, ...otherwise].join("\n");
+  }
+  return [
+    // A refund in the office goes to the first payment, also one that staff have meant for the second.
+    "Check the office's order history and both payments at Stripe; wait while a dispute is open.",
+    ifPaidTwice,
+    `- From the amount of ${id}, subtract what went back for the double charge, by card or as store credit.`,
+    "- Do not subtract money for returned goods.",
+    `- For the rest, ${undo}, and nothing in kassa.`,
+    // The office refunds no more than the order's total, and has counted what went back for the double charge.
+    `- Make later refunds in the office as usual, and from ${id} only what the office cannot.`,
+    "- If nothing is left to refund for the double charge, dismiss this matter.",
+    ...otherwise,
+  ].join("\n");
 }
 
 function whyStray(payment: Stripe.PaymentIntent, order: Order | undefined): string {

@@ -43,6 +43,7 @@ th { font-weight: inherit; text-align: left; }
 td { text-align: right; white-space: nowrap; font-variant-numeric: tabular-nums; }
 tfoot { border-top: 1px solid; font-weight: bold; }
 .step, .notice { padding: 0.5rem 0.75rem; border-left: 4px solid #37c; background: #37c2; }
+.step p, .step ul { margin: 0.25rem 0; }
 .notice { border-color: #c80; background: #c802; }
 button, input { font: inherit; min-height: 2.75rem; padding: 0 1rem; box-sizing: border-box; max-width: 100%; }
 button { white-space: nowrap; }
@@ -112,9 +113,18 @@ function describe(matter: ListedMatter): Html {
   };
   return html`<h2>${TITLES[kind] ?? kind}</h2>
     <p>${escapeInvisible(problem)}</p>
-    <p class="step"><strong>Next step:</strong> ${escapeInvisible(next_step)}</p>
+    <div class="step">${stepOf(next_step)}</div>
     <dl>${Object.entries(facts).map(([name, text]) => text && html`<dt>${name}</dt><dd><bdi>${escapeInvisible(text)}</bdi></dd>`)}</dl>
     ${figuresOf(matter)}`;
+}
+
+/** Each line is a paragraph, and the lines that begin with "- " are a list below it. */
+function stepOf(step: string): Html[] {
+  return step.split(/\n(?!- )/).map((block, n) => {
+    const [paragraph, ...actions] = block.split("\n- ").map(escapeInvisible);
+    const list = actions.length > 0 && html`<ul>${actions.map((action) => html`<li>${action}</li>`)}</ul>`;
+    return html`<p>${n === 0 && html`<strong>Next step:</strong> `}${paragraph}</p>${list}`;
+  });
 }
 
 /** A row of a sum: its label, its sign and its amount. */

@@ -40,4 +40,9 @@ mypy --strict --python-version 3.10 clients/generator clients/python/src benches
 
 pip install --quiet --no-build-isolation --no-deps --force-reinstall clients/python
 pytest --quiet -p no:cacheprovider tests/clients/test_python*.py
+# Once more with the newest httpx and other dependencies that the package allows, which is what a new user gets.
+rm -rf "$venv/newest"
+pip install --quiet --no-build-isolation --target "$venv/newest" clients/python
+PYTHONPATH=$venv/newest python3 -c 'import httpx; print("with httpx", httpx.__version__)'
+PYTHONPATH=$venv/newest pytest --quiet -p no:cacheprovider tests/clients/test_python*.py
 node --test --test-concurrency=1 --test-reporter=spec tests/clients/*.test.mjs

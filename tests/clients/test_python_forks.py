@@ -142,6 +142,19 @@ def test_a_child_that_cannot_read_its_parents_ca_still_trusts_it(tls_stub, monke
     assert [it.connection for it in tls_stub.seen] == [1, 2]
 
 
+@forks_among_threads
+def test_a_child_must_read_the_ca_if_its_parent_has_made_no_call(tls_stub):
+    kassa = Kassa(tls_stub.url, retry_seconds=0)
+
+    def call():
+        os.chdir("/")
+        with pytest.raises(FileNotFoundError):
+            kassa.get_item("child")
+
+    run_in_fork(call)
+    assert tls_stub.seen == []
+
+
 @pytest.mark.parametrize(
     "parent, fork, child",
     [

@@ -12,6 +12,8 @@ named("StatefulSet"; "kassa").spec.template.spec as $kassa
     ([$pod, $container | .securityContext] == [$kassa, $kassa.containers[0] | .securityContext]),
   "the image's own entry point, since it has no shell": ([$container | .. | objects | has("command")] | any | not),
   "cursors on the volume": ($config | contains("state = \"\($volume)/")),
+  "[feed] as the last table and without `from`, which the installation appends":
+    ($config | split("\n[") | last | startswith("feed]") and (contains("\nfrom") | not)),
   "metrics on the container's port": ($config | contains("metrics = \"[::]:\($container.ports[0].containerPort)\"")),
   "labels that no other service selects": ([.[] | select(.kind == "Service")
     | select(.spec.selector | to_entries | all($set.template.metadata.labels[.key] == .value)).metadata.name] == ["kassa-webhooks"]),

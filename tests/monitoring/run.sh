@@ -76,7 +76,7 @@ start_cluster --tls --zones 3
 # The component's own configuration, on this machine's ports. The load makes no event of the chosen type.
 echo "whsec_$(head -c 32 /dev/urandom | base64)" >"$work/secrets"
 sed "s|/data|$work|; s|/secrets/|$work/|; s|\[::\]:8300|$webhooks_metrics|; s|kassa:8000|127.0.0.1:$port|
-  /^from/a types = ['kassa.order.expired']" k8s/components/webhooks/webhooks.toml >"$work/webhooks.toml"
+  /^\[feed]/a from = 'start'\ntypes = ['kassa.order.expired']" k8s/components/webhooks/webhooks.toml >"$work/webhooks.toml"
 WEBHOOKS_URL=http://$webhooks_metrics "$kassa" webhooks --config "$work/webhooks.toml" >"$work/webhooks.log" 2>&1 &
 running+=($!)
 "$kassa" bench --overwrite --data "$data" --seconds 15 --mix checkout=8,edit=1,read=1 >"$work/bench" &

@@ -1,4 +1,4 @@
-# Runs `kassa webhooks`. It needs the Secret kassa-webhooks: see k8s/README.md.
+# Runs `kassa webhooks`. It needs the Secret kassa-webhooks, and a start time in webhooks.toml: see k8s/README.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -15,8 +15,8 @@ components:
   # - ../../components/monitoring
   # Backs up to S3, at most 10 s behind. It needs the Secret kassa-backup.
   # - ../../components/backup
-  # Posts each event to a URL. It needs the Secret kassa-webhooks.
-  # - ../../components/webhooks
+  # Posts each event to a URL. It needs the Secret kassa-webhooks, and a copy of the component: see k8s/README.md.
+  # - webhooks
 images:
   # Where your registry has the image.
   - name: kassa

@@ -232,7 +232,7 @@ fn a_first_run_begins_at_the_present_or_at_a_time_and_sends_only_the_chosen_type
     let _pods = setup.plan.start_all();
     setup.open_customer(1);
     let (old, receiver) = (setup.feed(), setup.receiver(&[ACCEPT]));
-    let changes = ["feed.from", "feed.types = ['kassa.wallet.*', 'kassa.stock.sold']"];
+    let changes = ["feed.from = 'now'", "feed.types = ['kassa.wallet.*', 'kassa.stock.sold']"];
     setup.start(&changes).kill();
     let latest: jiff::Timestamp = old[1]["time"].as_str().unwrap().parse().unwrap();
     let between = latest + Duration::from_millis(1);
@@ -253,6 +253,42 @@ fn a_first_run_begins_at_the_present_or_at_a_time_and_sends_only_the_chosen_type
     let _webhooks = setup.start(&["state = 'other'", &format!("feed.from = {between}")]);
     setup.wait_for_lag_below_time_since(Instant::now());
     assert_eq!(receiver.accepted()[2..], new);
+}
+
+#[test]
+fn without_cursors_a_start_is_required_and_the_suggested_one_skips_nothing_after_a_lost_state() {
+    let setup = Setup::new();
+    let _pods = setup.plan.start_all();
+    let receiver = setup.receiver(&[ACCEPT]);
+    let refusal = || {
+        let mut webhooks = Process::start(setup.command(&["feed.from"]), setup.metrics_port);
+        webhooks.wait_line("write a time before the last delivered event");
+        let (code, lines) = webhooks.wait();
+        assert_eq!(code, Some(2));
+        lines.join("\n")
+    };
+    let said = refusal();
+    let suggested = said.lines().find_map(|line| line.split_once("present time under [feed]: ")).unwrap().1;
+    let from = format!("feed.{suggested}");
+    let deliver = |from: &str| {
+        let webhooks = setup.start(&[from]);
+        setup.wait_for_lag_below_time_since(Instant::now());
+        stop(webhooks);
+    };
+    setup.open_customer(0);
+    deliver(&from);
+
+    // Saved cursors need no start.
+    setup.open_customer(0);
+    deliver("feed.from");
+    assert_eq!(receiver.accepted(), setup.feed());
+
+    // The directory itself remains, as the mount point of a lost volume does.
+    fs::remove_file(setup.dir.path().join("state/cursors.json")).unwrap();
+    setup.open_customer(0);
+    refusal();
+    deliver(&from);
+    assert_eq!(by_account(&receiver.accepted()[2..]), by_account(&setup.feed()));
 }
 
 #[test]
@@ -384,6 +420,7 @@ fn a_wrong_configuration_is_named_with_its_fix_and_without_its_secrets() {
         ),
         (&["feed.types = ['kassa.orders.*']"], "\"kassa.orders.*\" matches no type; the types are kassa."),
         (&["feed.types = []"], "`feed.types`: is not a list of one or more types"),
+        (&["feed.from"], "toml: `feed.from` is missing, and "),
         (&["feed.from = 'today'"], "`feed.from`: is not \"start\", \"now\" or a time"),
         (&["feed.from = 9000-01-01T00:00:00Z"], "`feed.from`: is in the future"),
         (&["feed.page_size = 0"], "`feed.page_size`: is not a whole number from 1 to 1000"),

@@ -2,7 +2,7 @@
 //! even one that was put under the wrong key.
 
 use super::client::Endpoint;
-use super::cursors::Position;
+use super::cursors::{self, Position};
 use super::filter::Filter;
 use super::signature::{SECRET_PREFIX, Secrets};
 use jiff::Timestamp;
@@ -44,8 +44,8 @@ pub struct Config {
     pub state: PathBuf,
     pub metrics: Option<SocketAddr>,
     pub feed: Endpoint,
-    /// The position in the feed at which delivery begins, if no cursors are saved yet.
-    pub from: Position,
+    /// The position in the feed at which delivery begins if no cursors are saved. It is required in that case.
+    pub from: Option<Position>,
     pub types: Filter,
     /// The most events in one page of the feed. The cursor is saved after each page, so after a crash each reader of the feed
     /// repeats at most one page.
@@ -67,11 +67,11 @@ impl Config {
             file.get(key, millis(1..=HOUR_MS)).map(|it| it.unwrap_or(Duration::from_millis(default_ms)))
         };
         let state = file.get("state", |text| file.resolve(text))?;
-        Ok(Self {
+        let config = Self {
             state: state.ok_or_else(|| file.missing("state", "\"webhooks-state\""))?,
             metrics: file.get("metrics", address)?,
             feed: file.feed()?,
-            from: file.get("feed.from", start)?.unwrap_or_else(Position::now),
+            from: file.get("feed.from", start)?,
             types: file.get("feed.types", Filter::parse)?.unwrap_or_else(Filter::all),
             page_size: file.get("feed.page_size", number(1..=1_000))?.unwrap_or(100),
             poll: duration("feed.poll_ms", 500)?,
@@ -83,7 +83,11 @@ impl Config {
                 duration("receiver.retry_min_ms", 1_000)?,
                 duration("receiver.retry_max_ms", 60_000)?,
             ),
-        })
+        };
+        if config.from.is_none() && cursors::are_missing(&config.state) {
+            return Err(file.missing_start(&config.state));
+        }
+        Ok(config)
     }
 }
 
@@ -187,6 +191,19 @@ impl<'a> File<'a> {
             self.path.display()
         ))
     }
+
+    /// A first start and a lost state directory look alike, and no start suits both: "now" skips the events that were not
+    /// delivered before the loss, and "start" sends a new receiver the shop's whole history.
+    fn missing_start(&self, state: &Path) -> Failure {
+        usage(format!(
+            "{}: `feed.from` is missing, and {} has no cursors\n\
+             for a first start, write the present time under [feed]: from = \"{:.0}\"\n\
+             if the cursors are lost, write a time before the last delivered event; the receiver may then get events again",
+            self.path.display(),
+            state.display(),
+            Timestamp::now()
+        ))
+    }
 }
 
 fn variable(name: &str) -> Result<String, String> {
@@ -214,7 +231,7 @@ fn start(text: &str) -> Result<Position, &'static str> {
         text.parse().map_err(|_| "is not \"start\", \"now\" or a time such as \"2026-03-01T09:30:00Z\"")?;
     // Refuse a future time. The feed would treat that time as "now", so each restart could begin at a later point.
     if time > Timestamp::now() {
-        return Err("is in the future: write a past time, or \"now\"");
+        return Err("is in the future: write the present time, or an earlier one");
     }
     Ok(Position::From(time.to_string()))
 }

@@ -1,7 +1,7 @@
 //! The state directory. It holds a lock, and one file that records how far each part of the feed has been delivered.
 //!
 //! The file is written at the first start, and is only ever replaced whole. So a crash leaves an old or a new version, and a
-//! missing file can only mean a first run.
+//! missing file means a first run, or that the directory was lost.
 
 use super::PARTS;
 use anyhow::Context;
@@ -42,9 +42,9 @@ pub struct Cursors {
 }
 
 impl Cursors {
-    /// Locks the directory until the process ends, and loads the saved positions. On a first run, all parts of the feed begin
-    /// at `start`.
-    pub fn open(directory: &Path, start: &Position) -> anyhow::Result<Self> {
+    /// Locks the directory until the process ends, and loads the saved positions. If none are saved, all parts of the feed
+    /// begin at `start`.
+    pub fn open(directory: &Path, start: Option<&Position>) -> anyhow::Result<Self> {
         let shown = directory.display();
         let unusable = || format!("the state directory {shown} cannot be used");
         let lock = durable::create_dir_all(directory).and_then(|()| File::create(directory.join(LOCK_FILE)));
@@ -59,17 +59,17 @@ impl Cursors {
             }
             Err(TryLockError::Error(error)) => return Err(error).with_context(unusable),
         }
-        let positions = match fs::read(directory.join(FILE)) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
+        let positions = match (fs::read(directory.join(FILE)), start) {
+            (Ok(bytes), _) => serde_json::from_slice(&bytes).map_err(|error| {
                 fail::impossible(format!("{shown}/{FILE} is damaged: {error}\n{}", how_to_reset(directory)))
             })?,
-            Err(error) if error.kind() == ErrorKind::NotFound => {
+            (Err(error), Some(start)) if error.kind() == ErrorKind::NotFound => {
                 info!("{shown} has no cursors yet, so delivery begins at `feed.from`");
                 let positions = std::array::from_fn(|_| start.clone());
                 write(directory, &positions).with_context(unusable)?;
                 positions
             }
-            Err(error) => return Err(error).with_context(unusable),
+            (Err(error), _) => return Err(error).with_context(unusable),
         };
         Ok(Self {
             directory: directory.to_owned(),
@@ -92,6 +92,11 @@ impl Cursors {
         });
         saved.await?.with_context(|| format!("the cursors cannot be saved in {}", self.directory.display()))
     }
+}
+
+/// Whether the directory has no saved cursors. If it cannot be read, [`Cursors::open`] names the cause.
+pub fn are_missing(directory: &Path) -> bool {
+    matches!(directory.join(FILE).try_exists(), Ok(false))
 }
 
 /// Tells an operator how to start over when the saved cursors are damaged or refused.

@@ -59,6 +59,7 @@ with this webhooks.toml:
   state = \"webhooks-state\"
   [feed]
   url = \"http://127.0.0.1:7900\"
+  from = \"2026-03-01T09:30:00Z\"   # the time of the first start
   [receiver]
   url = \"http://127.0.0.1:9000/hooks\"
   secret_file = \"webhooks.secret\"
@@ -81,7 +82,7 @@ pub struct WebhooksArgs {
 pub fn run(args: &WebhooksArgs) -> anyhow::Result<Exit> {
     let config = Config::read(&args.config)?;
     logging::start(args.log_format)?;
-    let cursors = Cursors::open(&config.state, &config.from)?;
+    let cursors = Cursors::open(&config.state, config.from.as_ref())?;
     let runtime = kassa_client::runtime()?;
     let result = runtime.block_on(deliver_until_stopped(&config, &cursors));
     runtime.shutdown_timeout(EXIT_WAIT);

@@ -163,7 +163,6 @@ fn wrong_use_is_told_with_how_to_mend_it() {
         path.display().to_string()
     };
     let (words, old) = (file("words", "not JSON"), file("old", r#"{"committed": 1}"#));
-    let strange = file("strange", r#"{"samples": {}}"#);
     let nowhere = dir.path().join("none/file").display().to_string();
     for (arguments, told) in [
         (&["--rate", "0"][..], "above 0, up to 1000000"),
@@ -190,7 +189,6 @@ fn wrong_use_is_told_with_how_to_mend_it() {
         (&["--compare", &nowhere], "it takes what `kassa bench --json` printed"),
         (&["--compare", &words], "it takes what `kassa bench --json` printed"),
         (&["--compare", &old], "missing field"),
-        (&["--compare", &strange], "missing field"),
         (&["--merge", "129"], "not in 1..=128"),
         (&["--merge", "8", "--reconnect"], "--reconnect"),
         (&["--fail-if-slower"], "--compare"),

@@ -1,8 +1,6 @@
 //! An unpacked archive of tests/released, and commands that run in its directory.
 
-use kassa_testkit::{
-    Ended, Process, Up, ask, eventually_some, expect, good, kassa, ports_of_up, run, scratch,
-};
+use kassa_testkit::{Ended, Process, Up, ask, eventually_some, good, kassa, ports_of_up, run, scratch};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -24,7 +22,7 @@ impl Fixture {
     pub fn unpack(name: &str) -> Self {
         let fixture = Self::empty();
         let archive = format!("{}/tests/released/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
-        expect(0, Command::new("tar").arg("-xzf").arg(archive).current_dir(&fixture.0));
+        kassa_testkit::released::unpack(archive, fixture.0.path());
         fixture
     }
 

@@ -7,7 +7,6 @@ use kassa_testkit::released::{contains, recorded};
 use kassa_testkit::{expect, kassa, printed, quiet_turn, read, scratch};
 use serde_json::{Value, json};
 use std::fs;
-use std::process::Command;
 
 /// The archive was recorded on this day.
 const CLOSED: Day = Day { date: "2026-01-01", zone: "UTC" };
@@ -31,7 +30,7 @@ struct Books {
 fn corrections_count_on_their_own_day_also_after_a_restore() {
     let (_turn, old, new) = (quiet_turn(), scratch(), scratch());
     let archive = recorded("837e92ad/holds-due.tar.gz").remove(0);
-    expect(0, Command::new("tar").arg("-xzf").arg(&archive.path).current_dir(old.path()));
+    kassa_testkit::released::unpack(&archive.path, old.path());
     let cluster = Cluster::start(old.path());
     let backup_format = || {
         cluster.output(&["backup", "backup"]);

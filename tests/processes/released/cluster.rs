@@ -57,10 +57,6 @@ pub struct Cluster<'a> {
 
 impl<'a> Cluster<'a> {
     pub fn start(directory: &'a Path) -> Self {
-        // The upgrade step for a key of e732328 that no longer exists.
-        let config = directory.join("kassa.toml");
-        std::fs::write(&config, kassa_testkit::read(&config).replace("limits.dirty_records_max = 16", ""))
-            .unwrap();
         let mut command = Up::command(Path::new("data"), &["--config", "kassa.toml", "--no-restart"]);
         // This leaves nginx out, so that each pod is asked.
         command.env("PATH", "").current_dir(directory);

@@ -8,13 +8,12 @@ use crate::released::{purchases, readers};
 use kassa_contract::money::Money;
 use kassa_testkit::http::Response;
 use kassa_testkit::released::{Recorded, recorded};
-use kassa_testkit::{eventually_some, expect, is_long_run, kassa, quiet_turn, read, scratch};
+use kassa_testkit::{eventually_some, is_long_run, kassa, quiet_turn, read, scratch};
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 use std::sync::Mutex;
 use std::thread;
 
@@ -64,7 +63,7 @@ fn every_directory_opens_and_gives_its_answers() {
 fn check(archive: &Recorded) {
     let unpacked = scratch();
     let directory = unpacked.path();
-    expect(0, Command::new("tar").arg("-xzf").arg(&archive.path).current_dir(directory));
+    kassa_testkit::released::unpack(&archive.path, directory);
     let [reads, repeats, books] =
         ["reads.tsv", "repeats.tsv", "books.tsv"].map(|name| rows(&directory.join(name)));
     let load = Load::read(&directory.join("load.tsv"));

@@ -4,15 +4,14 @@ use crate::released::cluster::{Cluster, Request};
 use crate::released::purchases;
 use jiff::{SignedDuration, Timestamp};
 use kassa_testkit::released::{contains, recorded};
-use kassa_testkit::{expect, quiet_turn, read, scratch};
+use kassa_testkit::{quiet_turn, read, scratch};
 use serde_json::{Value, json};
-use std::process::Command;
 
 #[test]
 fn new_fields_wait_for_the_upgrade_and_then_work_on_old_holds() {
     let (_turn, unpacked) = (quiet_turn(), scratch());
     let archive = recorded("d69fac1/holds-open.tar.gz").remove(0);
-    expect(0, Command::new("tar").arg("-xzf").arg(&archive.path).current_dir(unpacked.path()));
+    kassa_testkit::released::unpack(&archive.path, unpacked.path());
     let cluster = Cluster::start(unpacked.path());
     let holds: Value = serde_json::from_str(&read(&unpacked.path().join("purchases/holds.json"))).unwrap();
     let mut open = holds["orders"].as_array().unwrap().iter().filter(|order| order["state"] == "held");

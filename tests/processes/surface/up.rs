@@ -156,7 +156,7 @@ fn the_most_replicas_move_to_a_new_pod_and_back() {
     );
     let user = sell(up.shop);
     up.operate(&["scale", "8", "--wait"]);
-    let status: serde_json::Value = serde_json::from_str(&done(ports_of_up() + 7, "GET /status")).unwrap();
+    let status: serde_json::Value = serde_json::from_str(&done(ports_of_up() + 107, "GET /status")).unwrap();
     assert!(status["plan"]["held"]["7"].as_u64() > Some(0), "{status}");
     up.operate(&["scale", "7", "--wait"]);
     assert_eq!(credit(up.shop, &user), "7");

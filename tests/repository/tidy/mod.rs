@@ -93,7 +93,7 @@ fn the_product_uses_the_laboratory_only_to_start_its_commands() {
     };
     let users: Vec<_> =
         product.flat_map(|folder| files(&folder)).filter(|file| uses_lab(&Source::read(file))).collect();
-    assert_eq!(users, [root().join("src/cli/mod.rs")]);
+    assert_eq!(users, [Path::new("src/cli/mod.rs")]);
 }
 
 /// The product's modules in a crate, by their paths.

@@ -7,9 +7,11 @@ mod today;
 pub use json::contains;
 pub use today::{Fields, Today};
 
+use crate::command::expect;
 use crate::files::{entries, files, project, read};
 use corrected::CORRECTED;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// A recorded file.
 pub struct Recorded {
@@ -30,6 +32,13 @@ pub fn recorded(ending: &str) -> Vec<Recorded> {
     let found: Vec<Recorded> = named.filter(|file| file.name.ends_with(ending)).collect();
     assert!(!found.is_empty(), "no release has a file that ends in {ending}");
     found
+}
+
+/// Unpacks a recorded data directory, and takes the upgrade step for its `kassa.toml`: a key of e732328 no longer exists.
+pub fn unpack(archive: impl AsRef<Path>, directory: &Path) {
+    expect(0, Command::new("tar").arg("-xzf").arg(archive.as_ref()).current_dir(directory));
+    let config = directory.join("kassa.toml");
+    std::fs::write(&config, read(&config).replace("limits.dirty_records_max = 16", "")).unwrap();
 }
 
 /// Fails if `broken` finds anything in a release's file of this name.

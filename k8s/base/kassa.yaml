@@ -100,6 +100,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            # A frozen pod ignores TERM, and would otherwise be killed only after the hour above.
+            terminationGracePeriodSeconds: 10
           # No CPU limit: a pod that is throttled looks like one with a slow disk, and loses its leaderships.
           resources:
             requests: {cpu: "1", memory: 1Gi}

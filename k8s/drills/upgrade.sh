@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Upgrades a cluster of an older release: upgrade.sh OVERLAY. It applies the overlay, takes the pods back to the old image, applies
-# the overlay again, and raises the cluster level. After that the old release refuses the data.
+# the overlay again, and raises the cluster level, unless it is the build's highest already.
 # `kassa verify` runs again and again meanwhile, beside the clients that never retry.
 # shellcheck source=k8s/drills/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -42,10 +42,10 @@ rolled_out
 apply "$1"
 [ "$(what_stays)" = "$before" ] || fail "the number of pods or a Secret has changed: $before, and now $(what_stays)"
 
-old_level=$(level 0)
+highest_level=$(kube exec kassa-0 -- /kassa --version | sed -n 's/.*highest cluster level \([0-9]*\).*/\1/p')
 kube exec kassa-0 -- /kassa upgrade --url http://127.0.0.1:8100 --yes
 for pod in $(seq 0 $(($(of_statefulset .spec.replicas) - 1))); do
-  [ "$(level "$pod")" -gt "$old_level" ] || fail "pod $pod is at level $(level "$pod")"
+  [ "$(level "$pod")" = "$highest_level" ] || fail "pod $pod is at level $(level "$pod"), and not $highest_level"
 done
 
 touch "$work/enough"

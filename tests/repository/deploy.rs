@@ -41,6 +41,24 @@ fn the_nginx_of_kubernetes_and_compose_is_told_what_kassa_prints() {
 }
 
 #[test]
+fn the_overlay_without_tokens_opens_no_port_of_the_node() {
+    for file in ["k8s/base/nginx.yaml", "k8s/overlays/minikube/kustomization.yaml"] {
+        assert!(!read(file).contains("NodePort") && !read(file).contains("LoadBalancer"), "{file}");
+    }
+}
+
+#[test]
+fn a_frozen_pod_is_killed_without_the_long_grace_period() {
+    let settings = settings("k8s/base/kassa.yaml");
+    let probe = settings.iter().skip_while(|line| *line != "livenessProbe:");
+    assert!(
+        probe
+            .take_while(|line| *line != "resources:")
+            .any(|line| line == "terminationGracePeriodSeconds: 10")
+    );
+}
+
+#[test]
 fn pods_listen_on_both_address_families() {
     for file in OF_PODS {
         assert!(!read(file).contains("0.0.0.0"), "{file} listens on IPv4 alone");

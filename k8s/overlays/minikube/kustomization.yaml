@@ -26,7 +26,3 @@ patches:
   - target: {kind: Deployment, name: nginx}
     patch: |
       - {op: replace, path: /spec/template/spec/containers/0/resources/requests, value: {cpu: 50m, memory: 32Mi}}
-  - target: {kind: Service, name: nginx}
-    patch: |
-      - {op: add, path: /spec/type, value: NodePort}
-      - {op: add, path: /spec/ports/0/nodePort, value: 30790}

@@ -13,6 +13,8 @@ use kassa_terminal::fail::{self, Exit};
 use kassa_terminal::print;
 
 const KEEP_DISK: &str = "start the pod again if possible, and keep its disk";
+const UNTIL_MOVED: &str =
+    "it can be given up once its shards are whole on other pods: `kassa status` shows what is left to move";
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -61,14 +63,14 @@ pub fn run(args: &ForgetArgs) -> anyhow::Result<Exit> {
     })
 }
 
-/// Explains why the removal would be refused, or else what it would lose. Returns `None` if the pod holds no shard.
+/// Explains why the removal would be refused, or else what it would lose. Returns `None` if it would change nothing.
 ///
 /// `planner` is the status of the pod that would decide on the removal, so the preview uses the same facts as that decision.
 fn preview(planner: &Status, pod: u8) -> Option<String> {
-    let shards = planner.plan.held.get(&pod).copied().filter(|held| *held > 0)?;
+    let shards = planner.plan.held.get(&pod).copied().unwrap_or_default();
     let is_up = pod == planner.pod || planner.peers.iter().any(|peer| peer.pod == pod && peer.up);
     let have_shards_moved = pod >= planner.plan.pods && planner.plan.left_to_move == Some(0);
-    if planner.plan.replicas() == Some(1) && !is_up && !have_shards_moved {
+    if shards > 0 && planner.plan.replicas() == Some(1) && !is_up && !have_shards_moved {
         return Some(format!(
             "pod {pod} has copies of {shards} shards. This cluster keeps one copy of each, so no other pod has those that have \
              not moved\n{KEEP_DISK}. If the pod is gone for good, see \"More pods, or fewer\" in docs/operating.md"
@@ -80,6 +82,13 @@ fn preview(planner: &Status, pod: u8) -> Option<String> {
     if is_up {
         return Some(NotForgotten::IsUp(PodId(pod)).to_string());
     }
+    // With zones, the pod may be one of only three voters.
+    if planner.plan.deciding.contains(&pod) && planner.zones.pods.keys().any(|&it| it < planner.plan.pods) {
+        return Some(format!("pod {pod} still votes in the cluster group\n{KEEP_DISK}\n{UNTIL_MOVED}"));
+    }
+    if shards == 0 {
+        return None;
+    }
     let next = match planner.plan.left_to_move {
         Some(0) => {
             return Some(format!(
@@ -87,9 +96,7 @@ fn preview(planner: &Status, pod: u8) -> Option<String> {
                  heard it; payments and stock are safe on the others\nrepeat this command with --yes to give it up"
             ));
         }
-        Some(_) => {
-            "it can be given up once its shards are whole on other pods: `kassa status` shows what is left to move"
-        }
+        Some(_) => UNTIL_MOVED,
         None => "it cannot be given up while the cluster group has no leader: look at `kassa status`",
     };
     Some(format!(
@@ -100,7 +107,7 @@ fn preview(planner: &Status, pod: u8) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kassa_contract::status::PlanStatus;
+    use kassa_contract::status::{PeerStatus, PlanStatus};
 
     #[test]
     fn only_a_pod_with_a_place_has_anything_to_lose_and_only_after_its_moves() {
@@ -116,6 +123,19 @@ mod tests {
             }
             assert_eq!(said.contains("keep its disk"), left_to_move != Some(0), "{said}");
         }
+    }
+
+    #[test]
+    fn a_pod_without_shards_is_refused_while_it_is_wanted_runs_or_votes() {
+        let plan =
+            PlanStatus { pods: 4, held: [(0, 24)].into(), deciding: vec![0, 1, 5], ..PlanStatus::default() };
+        let mut planner = Status { plan, peers: vec![PeerStatus { pod: 4, up: true }], ..Status::default() };
+        assert_eq!(preview(&planner, 5), None, "without zones, the vote is no obstacle");
+        planner.zones.pods.insert(0, "a".parse().unwrap());
+        for (pod, why) in [(3, "is to hold data"), (4, "is up"), (5, "still votes")] {
+            assert!(preview(&planner, pod).is_some_and(|said| said.contains(why)), "pod {pod}");
+        }
+        assert_eq!(preview(&planner, 6), None);
     }
 
     #[test]

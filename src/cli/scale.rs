@@ -43,6 +43,9 @@ pub struct ScaleArgs {
     /// Wait until all shards have moved
     #[arg(long)]
     pub wait: bool,
+    /// Grow a cluster that began with one or two pods, although its shards get no further copies
+    #[arg(long)]
+    pub without_more_copies: bool,
     #[command(flatten)]
     cluster: Cluster,
     /// Stop waiting after this many seconds; the shards keep moving
@@ -67,6 +70,12 @@ impl ScaleArgs {
         PlanStatus { pods: self.pods, payment_pods, stock_pods, ..plan }
     }
 
+    /// Whether this command would spread the data over more pods than `plan` does.
+    fn grows(&self, plan: &PlanStatus) -> bool {
+        let new = self.applied_to(plan.clone());
+        new.pods > plan.pods || new.payment_pods > plan.payment_pods || new.stock_pods > plan.stock_pods
+    }
+
     /// Whether `plan` already has the numbers of pods that this command asks for.
     fn is_known(&self, plan: &PlanStatus) -> bool {
         plan.pods == self.pods
@@ -87,6 +96,14 @@ pub fn run(args: &ScaleArgs) -> anyhow::Result<Exit> {
         let staying = if args.wait { find_staying(&targets, args.pods).await } else { Staying::Named };
         if let Staying::Found(found) = &staying {
             targets.splice(..0, found.iter().cloned());
+        }
+        if !args.without_more_copies {
+            let report: Report = operate::read(&targets, "/report/0").await?;
+            if let Some(why) =
+                loss::why_not_larger(&report.settings).filter(|_| args.grows(&report.status.plan))
+            {
+                return Err(fail::impossible(format!("nothing was changed\n{why}")).into());
+            }
         }
         operate::tell(&targets, &args.command()).await?;
         if let Ok(Some(status)) = operate::planner(&targets).await {

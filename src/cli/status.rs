@@ -15,6 +15,7 @@ use kassa_runtime::clock::wall_us;
 use kassa_server::loss;
 use kassa_server::operator::builds::Builds;
 use kassa_server::operator::findings::zones;
+use kassa_server::operator::report::shards_down;
 use kassa_terminal::fail::Exit;
 use kassa_terminal::print;
 use serde::Serialize;
@@ -106,7 +107,10 @@ fn text(survey: &Survey, problems: &[String], each_shard: bool) -> String {
     parts.extend(moves::left(&statuses));
     parts.extend(moves::too_wide(&statuses));
     parts.push(format!("\n{}", tables::pods(survey)));
-    parts.push(format!("\n{}", if each_shard { tables::shards(&shards) } else { tables::modules(&shards) }));
+    parts.push(format!(
+        "\n{}",
+        if each_shard { tables::shards(&shards) } else { tables::modules(&shards, &shards_down(&statuses)) }
+    ));
     parts.join("\n")
 }
 

@@ -2,17 +2,26 @@
 
 use crate::setting::Setting;
 use kassa_terminal::fail::{Failure, usage};
+use std::fs::File;
+use std::io::Read;
 use std::path::Path;
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
+/// The largest configuration file. One with every key, its description and 64 peers has a sixth of this.
+const FILE_KIB_MAX: u64 = 64;
+
 /// The settings in the file that `--config` names.
 ///
 /// # Errors
-/// If the file cannot be read, or is not valid TOML.
+/// If the file cannot be read, is too large, or is not valid TOML.
 pub fn read_file(path: &Path) -> Result<Vec<Setting>, Failure> {
-    let bytes =
-        std::fs::read(path).map_err(|error| usage(format!("--config {}: {error}", path.display())))?;
+    let unusable = |why: String| usage(format!("--config {}: {why}", path.display()));
+    let (mut bytes, bytes_max) = (Vec::new(), FILE_KIB_MAX * 1024);
+    let read = File::open(path).and_then(|file| file.take(bytes_max + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| unusable(error.to_string()))? as u64 > bytes_max {
+        return Err(unusable(format!("a configuration file may have at most {FILE_KIB_MAX} KiB")));
+    }
     let text = decode(&bytes).map_err(|line| {
         usage(format!("{}, line {line}: this is not UTF-8 text; save the file as UTF-8", path.display()))
     })?;
@@ -43,7 +52,9 @@ fn line_at(bytes: &[u8], offset: usize) -> usize {
 /// # Errors
 /// If the text is not valid TOML.
 pub fn in_file(path: &Path, text: &str) -> Result<Vec<Setting>, Failure> {
-    let place = |at: usize| format!("{}, line {}", path.display(), line_at(text.as_bytes(), at));
+    let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
+    let place =
+        |at: usize| format!("{}, line {}", path.display(), line_ends.partition_point(|&end| end < at) + 1);
     let table = DeTable::parse(text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
         usage(format!("{}: {}", place(at), error.message().replace('\n', ", ")))

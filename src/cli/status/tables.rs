@@ -85,10 +85,10 @@ fn pod_row(statuses: &[&Status], status: &Status, url: &str) -> Vec<String> {
     ]
 }
 
-pub fn modules(shards: &BTreeMap<(String, u16), Shard>) -> String {
+pub fn modules(shards: &BTreeMap<(String, u16), Shard>, down: &BTreeMap<&str, usize>) -> String {
     let mut table =
         table(&["module", "led by (pod:shards)", "shards", "without leader", "replicas behind", "open"]);
-    let mut modules: BTreeMap<&str, Vec<&Shard>> = BTreeMap::new();
+    let mut modules: BTreeMap<&str, Vec<&Shard>> = down.keys().map(|&module| (module, Vec::new())).collect();
     for ((module, _), shard) in shards {
         modules.entry(module).or_default().push(shard);
     }
@@ -97,11 +97,12 @@ pub fn modules(shards: &BTreeMap<(String, u16), Shard>) -> String {
         for leader in shards.iter().filter_map(|shard| shard.newest.leader) {
             *led.entry(leader).or_default() += 1;
         }
-        let without = shards.iter().filter(|shard| shard.newest.leader.is_none()).count();
+        let down = down.get(module).copied().unwrap_or_default();
+        let without = down + shards.iter().filter(|shard| shard.newest.leader.is_none()).count();
         table.add_row([
             module.to_owned(),
             led.iter().map(|(pod, count)| format!("{pod}:{count}")).collect::<Vec<_>>().join(" "),
-            shards.len().to_string(),
+            (down + shards.len()).to_string(),
             without.to_string(),
             shards.iter().map(|shard| shard.behind).sum::<usize>().to_string(),
             shards.iter().map(|shard| shard.newest.open).sum::<u64>().to_string(),
@@ -151,7 +152,7 @@ mod tests {
         expect![[r#"
             module  led by (pod:shards)  shards  without leader  replicas behind  open
             stock   0:1                       1               0                1     2"#]]
-        .assert_eq(&modules(&newest(&all.statuses())));
+        .assert_eq(&modules(&newest(&all.statuses()), &BTreeMap::new()));
         expect![[r#"
             module  replicas  leader  ballot  shard  committed  replicas behind  open
             stock   0 1 2     0       1.2.0       0          9                1     2"#]]

@@ -34,7 +34,7 @@ fn balance(port: u16, customer: &str) -> String {
 fn grow_a_shop(data: &Path) {
     let shop = up(data, &["--pods=1"]);
     (0..CUSTOMERS).for_each(|number| give_credit(shop.port, &format!("c{number}")));
-    shop.operate(&["scale", "3", "--wait"]);
+    shop.operate(&["scale", "3", "--wait", "--without-more-copies"]);
     shop.stop();
 }
 
@@ -171,7 +171,7 @@ fn up_speaks_of_lost_data_unless_a_kept_directory_shows_no_cluster() {
 }
 
 #[test]
-fn scale_warns_that_growing_adds_no_copies_and_the_restore_that_it_names_adds_them() {
+fn scale_refuses_to_grow_without_copies_and_the_restore_that_it_names_adds_them() {
     let (_turn, dir) = (heavy_turn(), scratch());
     let on = |data: &Path, arguments: &[&str]| {
         let ended = run(kassa().args(arguments).arg("--data").arg(data).current_dir(dir.path()));
@@ -182,10 +182,15 @@ fn scale_warns_that_growing_adds_no_copies_and_the_restore_that_it_names_adds_th
         let [old, new] = ["old", "new"].map(|name| dir.path().join(format!("{name}-{pods}")));
         let (shop, backup) = (up(&old, &["--pods", pods]), format!("backup-{pods}"));
         give_credit(shop.port, "anna");
-        let scaled = on(&old, &["scale", "3", "--wait"]);
-        for part in [copies, "adds no copies", "`kassa restore --pods 3`"] {
-            assert!(scaled.said.contains(part) && !scaled.printed.contains(part), "{scaled:?}");
+        let refused = run(kassa().args(["scale", "3", "--data"]).arg(&old));
+        for part in ["nothing was changed", copies, "`kassa restore --pods 3`", "--without-more-copies"] {
+            refused.expect(3, part);
         }
+        assert_eq!(shop.pod_pid(2), None);
+        on(&old, &["scale", "3", "--wait", "--without-more-copies"]);
+        // Neither waiting for the same size nor shrinking needs the flag.
+        on(&old, &["scale", "3", "--wait"]);
+        on(&old, &["scale", pods, "--wait"]);
         on(&old, &["backup", &backup]);
         shop.stop();
 
@@ -216,7 +221,7 @@ fn bench_makes_a_batch_only_if_that_covers_no_account_of_the_shop() {
         bench.args(["bench", "--json", "--clients=2", "--count=300", "--items", items, "--users", users]);
         let ended = run(bench.arg("--data").arg(&shop.data));
         assert_eq!(
-            field(&ended.printed, "orders"),
+            field(&field(&ended.printed, "load"), "orders"),
             if found.is_some() { "http" } else { "batch" },
             "{ended:?}"
         );

@@ -3,7 +3,8 @@
 use std::process::{Child, Stdio};
 
 use kassa_testkit::{
-    Plan, Process, ask, eventually, field, good, heavy_turn, is_long_run, kassa, output, scratch, spawn, told,
+    Plan, Process, ask, eventually, field, good, heavy_turn, is_long_run, kassa, output, run, scratch, spawn,
+    told,
 };
 use serde_json::Value;
 
@@ -173,4 +174,33 @@ fn two_pods_sell_together_and_neither_alone() {
         field(&good(plan.http(0), "GET", &format!("/stock/find/{item}")), "stock") != "2"
     });
     assert_left(plan.http(0), &user, &item, "4", "3");
+}
+
+#[test]
+fn status_counts_the_shards_whose_only_copy_is_down() {
+    let dir = scratch();
+    let mut plan = Plan::new(dir.path(), 3, &["--set=cluster.replicas=1", "--set=stock.write_quorum=1"]);
+    plan.more.push("--set=cluster.shards=6".to_owned());
+    let mut pods = plan.start_all();
+    let status = || run(&mut plan.operate(0, &["status"]));
+    eventually("all is well", || status().code == Some(0));
+    // One copy was the operator's choice here, so the cluster may grow without a flag.
+    for size in ["2", "3"] {
+        run(&mut plan.operate(0, &["scale", size, "--wait"])).expect(0, "pods hold the data");
+    }
+    pods[2].kill();
+    eventually("the shards are missed", || {
+        let printed = status().printed;
+        ["payment", "stock"].iter().all(|it| printed.contains(&format!("{it} shards without a leader: 2;")))
+    });
+}
+
+#[test]
+fn without_a_majority_forget_advises_what_an_operator_can_do() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 3, &["--set=cluster.shards=2"]);
+    let mut pods = plan.start_all();
+    pods.truncate(1);
+    let ended = run(&mut plan.operate(0, &["forget", "--pod=3", "--yes"]));
+    assert!(ended.code == Some(3) && !ended.said.contains("Idempotency-Key"), "{ended:?}");
 }

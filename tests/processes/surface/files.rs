@@ -70,3 +70,13 @@ fn a_file_means_the_same_however_it_was_saved() {
         assert_eq!(ended.printed, expected, "{how}: {}", ended.said);
     }
 }
+
+#[test]
+fn a_file_has_at_most_64_kib() {
+    let dir = scratch();
+    let of_size = |bytes: usize| {
+        run(&mut print_config(dir.path(), LEAST.to_owned() + &"#".repeat(bytes - LEAST.len())))
+    };
+    of_size(64 << 10).expect(0, "The settings in effect");
+    of_size((64 << 10) + 1).expect(2, "may have at most 64 KiB");
+}

@@ -56,12 +56,25 @@ impl Cluster {
 /// # Errors
 /// If the command is refused, or no pod can carry it out in time.
 pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
+    ask_any(pods, &Request::new("POST", command)).await
+}
+
+/// Like [`tell`], but reads the JSON at `path`.
+///
+/// # Errors
+/// If no pod gives a `T` in time.
+pub async fn read<T: DeserializeOwned>(pods: &[Target], path: &str) -> anyhow::Result<T> {
+    let body = ask_any(pods, &Request::new("GET", path)).await?;
+    serde_json::from_str(&body).with_context(|| format!("{path} is not understood"))
+}
+
+async fn ask_any(pods: &[Target], request: &Request) -> anyhow::Result<String> {
     let until = Instant::now() + DECIDES_WITHIN;
     let mut has_warned = false;
     loop {
         let mut failures = Vec::new();
         for pod in pods {
-            match Connection::new(pod).ask(&Request::new("POST", command), COMMAND_WAIT).await {
+            match Connection::new(pod).ask(request, COMMAND_WAIT).await {
                 Ok(reply) if reply.status == 200 => return Ok(reply.body),
                 Ok(reply) if reply.status == 404 && reply.field("code") == "pod_not_found" => {
                     return Err(fail::usage(reply.detail()).into());

@@ -20,6 +20,8 @@ pub struct Overview {
     critical_zones: Vec<Zone>,
     /// The number of pods that should hold data.
     wanted: u8,
+    /// Why the console refuses to raise that number, if it does.
+    why_not_larger: Option<String>,
     left_to_move: u16,
     moves: Vec<Move>,
 }
@@ -75,6 +77,7 @@ impl Overview {
             zones,
             critical_zones,
             wanted: plan.pods,
+            why_not_larger: reports.first().and_then(|report| crate::loss::why_not_larger(&report.settings)),
             left_to_move,
             moves: plan.moves,
         }

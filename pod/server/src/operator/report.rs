@@ -143,3 +143,17 @@ pub fn silent(statuses: &[&Status]) -> BTreeSet<u8> {
 pub fn is_heard(statuses: &[&Status], pod: u8) -> bool {
     statuses.iter().any(|status| status.hears(pod))
 }
+
+/// For each module, the number of shards whose every copy is on a pod that is down. No status lists those.
+#[must_use]
+pub fn shards_down(statuses: &[&Status]) -> BTreeMap<&'static str, usize> {
+    // A pod that is only late may have the shards that nobody lists.
+    let is_all_known = !silent(statuses).into_iter().any(|pod| is_heard(statuses, pod));
+    let all = planner(statuses).filter(|_| is_all_known).map_or(0, |status| usize::from(status.plan.shards));
+    let down = |module: &'static str| {
+        let listed = statuses.iter().flat_map(|status| &status.shards).filter(|shard| shard.module == module);
+        let listed: BTreeSet<u16> = listed.map(|shard| shard.shard).collect_tree();
+        (module, all.saturating_sub(listed.len()))
+    };
+    ["payment", "stock"].map(down).into_iter().filter(|(_, count)| *count > 0).collect_tree()
+}

@@ -75,6 +75,7 @@ impl console::Source for Cluster {
 async fn report(State(all): All, Path(seconds): Path<String>) -> Result<Response, Problem> {
     let seconds =
         seconds.parse().map_err(|_| Problem::new(Code::BadAmount, "the seconds are no whole number"))?;
+    require_started(&all.sources.handle)?;
     figures(&all.sources.handle)?;
     Ok(Json(all.vitals.report(seconds)).into_response())
 }
@@ -114,6 +115,16 @@ async fn raise_level(State(all): All, Path(level): Path<String>) -> Result<Respo
     let raised = upgrade::raise(&all, level).await;
     info!(%level, answered = code_of(&raised), "an operator asked for a higher cluster level");
     raised.map(|()| Json(json!({"level": level})).into_response())
+}
+
+/// Answers an operator's command. Each can be repeated as it is, without the idempotency key that shops need.
+fn tell(outcome: Outcome) -> Result<Response, Problem> {
+    if matches!(outcome, Outcome::Unknown) {
+        let why = "the outcome was not known in time, perhaps because too few pods run: look at `kassa status`, and repeat the \
+                   command, which takes effect only once";
+        return Err(Problem::new(Code::OutcomeUnknown, why));
+    }
+    outcome::tell(outcome)
 }
 
 /// The outcome of an operator's command in one word, for the log.
@@ -183,7 +194,7 @@ async fn scale(
     }
     require_started(&handle)?;
     let request = Request::new(Op::Scale(scale), OpId(rand::random()));
-    let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
+    let answer = tell(handle.ask(request, REQUEST_WAIT).await);
     info!(
         pods = number,
         payment,
@@ -217,7 +228,7 @@ async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result
     let number = pod_of(&pod)?;
     require_started(&handle)?;
     let request = Request::new(Op::Forget(PodId(number)), OpId(rand::random()));
-    let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
+    let answer = tell(handle.ask(request, REQUEST_WAIT).await);
     info!(pod = number, answered = code_of(&answer), "an operator gave up a pod");
     answer
 }
@@ -226,15 +237,7 @@ async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result
 async fn replace(State(handle): State<Handle>, Path(pod): Path<String>) -> Result<Response, Problem> {
     let number = pod_of(&pod)?;
     require_started(&handle)?;
-    let answer = match replace_once_surveyed(&handle, PodId(number)).await {
-        Outcome::Unknown => Err(Problem::new(
-            Code::OutcomeUnknown,
-            "the outcome was not known in time: ask again, the disk is replaced only once",
-        )),
-        known @ (Outcome::Done(_) | Outcome::Refused(_) | Outcome::Overloaded | Outcome::Unavailable) => {
-            outcome::tell(known)
-        }
-    };
+    let answer = tell(replace_once_surveyed(&handle, PodId(number)).await);
     info!(pod = number, answered = code_of(&answer), "an operator asked for a pod's disk to be replaced");
     answer
 }

@@ -2,7 +2,7 @@
 //! these. `kassa doctor` also checks disks, links and clocks.
 
 use super::kind::{Finding, Kind};
-use crate::operator::report::planner;
+use crate::operator::report::{planner, shards_down};
 use kassa_contract::status::{Status, WaitingStatus};
 use kassa_protocols::collect::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +48,7 @@ fn leaderless(statuses: &[&Status]) -> Vec<String> {
         let known = shards.entry((&shard.module, shard.shard)).or_default();
         *known = (shard.committed, shard.leader.is_some()).max(*known);
     }
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut counts: BTreeMap<&str, usize> = shards_down(statuses);
     for ((module, _), _) in shards.into_iter().filter(|(_, (_, is_led))| !is_led) {
         *counts.entry(module).or_default() += 1;
     }

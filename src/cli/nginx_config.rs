@@ -25,7 +25,7 @@ pub struct NginxConfigArgs {
     /// Where nginx runs
     #[arg(long = "for", value_enum, default_value_t = Place::Up)]
     place: Place,
-    /// How many pods nginx knows, including pods that do not run yet [default: 16 for `kassa up`, 6 for compose; on Kubernetes all
+    /// How many pods nginx knows, including pods that do not run yet [default: 3 for `kassa up`, 6 for compose; on Kubernetes all
     /// that are ready]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(layout::PODS_MAX)))]
     pods: Option<u16>,
@@ -65,9 +65,10 @@ pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
                 ))
                 .into());
             }
-            let ports: Vec<u16> =
-                (0..args.pods.unwrap_or(layout::PODS_MAX)).map(|pod| up::HTTP_PORT_DEFAULT + pod).collect();
-            up::front(&data, up::HTTP_PORT_DEFAULT - up::NGINX_BELOW, &ports)
+            let ports: Vec<u16> = (0..args.pods.unwrap_or(layout::PODS_DEFAULT))
+                .map(|pod| up::HTTP_PORT_DEFAULT + pod)
+                .collect();
+            up::proxy::front(&data, up::HTTP_PORT_DEFAULT - up::NGINX_BELOW, &ports, true)
         }
         Place::Compose => Front::in_container(args.pods.unwrap_or(CONTAINERS)),
         Place::Kubernetes => on_kubernetes,

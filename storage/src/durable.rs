@@ -3,9 +3,9 @@
 //! Syncing a file saves its contents, but not its name. A name that was created, changed or deleted is durable only once
 //! the directory that holds the name is synced too.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 
 /// The permissions of an ordinary new file, before the umask applies.
@@ -35,9 +35,20 @@ pub fn create(file: &Path, contents: &[u8]) -> io::Result<()> {
 
 /// Creates a directory and its missing ancestors.
 pub fn create_dir_all(dir: &Path) -> io::Result<()> {
+    create_dir_with_mode(dir, 0o777)
+}
+
+/// Creates a directory for a shop's data, which only its owner can enter. A directory that exists keeps its mode. Missing
+/// ancestors get the usual mode, since they may come to hold the files of others.
+pub fn create_private_dir(dir: &Path) -> io::Result<()> {
+    create_dir_with_mode(dir, 0o700)
+}
+
+fn create_dir_with_mode(dir: &Path, mode: u32) -> io::Result<()> {
     let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
     let missing: Vec<&Path> = dir.ancestors().take_while(is_missing).collect();
-    fs::create_dir_all(dir).map_err(|error| {
+    let ancestors = missing.get(1).map_or(Ok(()), fs::create_dir_all);
+    ancestors.and_then(|()| DirBuilder::new().recursive(true).mode(mode).create(dir)).map_err(|error| {
         if error.kind() != ErrorKind::AlreadyExists {
             return error;
         }

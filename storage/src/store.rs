@@ -144,7 +144,7 @@ impl Store {
     /// changes any.
     pub fn inspect(dir: &Path, options: Options) -> Result<Inspected, OpenError> {
         if !options.must_exist {
-            durable::create_dir_all(dir).map_err(OpenError::io(dir))?;
+            durable::create_private_dir(dir).map_err(OpenError::io(dir))?;
         }
         let lock = lock(dir)?;
         let (table_bytes_max, mut filter) = if scrub::is_suspect(dir) {

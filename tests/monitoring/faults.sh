@@ -16,11 +16,11 @@ end() {
   gone() { ! curl -s "http://127.0.0.1:$((port + 100 + $1))/healthz"; }
   eventually "pod $1 is gone" gone "$1"
 }
-# Starts a pod that `up` leaves where it lies; what is written to descriptor 7 makes it ill.
+# Starts a pod that `up` leaves where it lies; what is written to descriptor 7 makes it ill. `up` holds the pod's usual port for shops.
 begin() {
   [ -p "$work/ill" ] || mkfifo "$work/ill"
   exec 7<>"$work/ill"
-  "$kassa" serve --config "$data/pod-$1/kassa.toml" --faults-from-stdin <&7 >"$work/pod-$1.log" 2>&1 &
+  "$kassa" serve --config "$data/pod-$1/kassa.toml" --http "127.0.0.1:$((port + 50 + $1))" --faults-from-stdin <&7 >"$work/pod-$1.log" 2>&1 &
   running+=($!)
 }
 

@@ -74,7 +74,8 @@ old_build_is_refused() {
   eventually grep 'pod 2 ended (exit code 4)' "$work/up"
   grep -F "identity is of cluster level $new_level, and" "$data/pod-2/log" || fail 'the old build gave no reason'
 
-  "$old" serve --config "$data/pod-2/kassa.toml" --data "$work/empty" --with-parent $$ >"$work/empty.log" 2>&1 &
+  "$old" serve --config "$data/pod-2/kassa.toml" --data "$work/empty" --http "127.0.0.1:$((port + 52))" --with-parent $$ \
+    >"$work/empty.log" 2>&1 &
   empty=$!
   eventually grep -F 'a newer kassa' "$work/empty.log"
   grep -m1 -F 'a newer kassa' "$work/empty.log"

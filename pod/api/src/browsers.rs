@@ -7,7 +7,7 @@
 //! - the request has the header `Kassa-Page`, as those of the office and of `/docs` do. A browser sends a custom header to another
 //!   origin only after a CORS preflight, which kassa never approves.
 //!
-//! The port does not know its own host names, so only tokens stop a page whose name resolves to the port (DNS rebinding).
+//! A page whose own name resolves to the port has no foreign `Origin`. The check of [`hosts`](super::hosts) stops that page.
 
 use super::problem::{Code, Problem};
 use super::shop::Shop;
@@ -70,7 +70,7 @@ mod tests {
     #[tokio::test]
     async fn without_tokens_only_programs_and_own_pages_write() {
         let pod = Pod::start();
-        let (own, other) = (("origin", "http://shop.test:8000"), ("origin", "http://other.test"));
+        let (own, other) = (("origin", "http://shop.internal:8000"), ("origin", "http://other.test"));
         for (headers, is_accepted) in [
             (vec![], true),
             (vec![own], true),
@@ -79,10 +79,10 @@ mod tests {
             (vec![other], false),
             (vec![other, ("sec-fetch-site", "cross-site")], false),
             (vec![other, ("sec-fetch-site", "same-site")], false),
-            (vec![("origin", "http://shop.test:3000")], false),
+            (vec![("origin", "http://shop.internal:3000")], false),
             (vec![("origin", "null")], false),
         ] {
-            let request = Request::post("/stock/add/mug/1").header("host", "shop.test:8000");
+            let request = Request::post("/stock/add/mug/1").header("host", "shop.internal:8000");
             let request = headers.iter().fold(request, |request, &(name, value)| request.header(name, value));
             let outcome = Outcome::Done(Answer::PaymentStatus(true));
             let told = pod.send(request.body(Body::empty()).unwrap(), outcome).await;

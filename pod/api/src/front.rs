@@ -2,6 +2,7 @@
 
 use super::access::Right;
 use super::contract::contract;
+use super::hosts::{self, Hosts};
 use super::problem::{Code, Problem};
 use super::request_metrics::Rejected;
 use super::server::Service;
@@ -16,6 +17,7 @@ use axum::routing::get;
 use bytes::{Buf, Bytes};
 use hyper::body::Incoming;
 use hyper::header::{CACHE_CONTROL, CONNECTION, CONTENT_TYPE, HeaderValue};
+use hyper::http::uri::Authority;
 use hyper::service::Service as _;
 use hyper::{Method, StatusCode};
 use hyper_util::service::TowerToHyperService;
@@ -39,17 +41,20 @@ struct Routers {
     plain: TowerToHyperService<Router>,
     /// In a cluster without tokens: the same routes behind a check of `Origin`. Only requests from web pages pay for that layer.
     origin_checked: Option<TowerToHyperService<Router>>,
+    /// In a cluster without tokens: the names that are accepted in `Host`.
+    hosts: Option<Hosts>,
 }
 
 impl Front {
     #[must_use]
     pub fn new(shop: Arc<Shop>) -> Self {
-        Self::with_routes(shop, Router::new())
+        Self::with_routes(shop, Hosts::default(), Router::new())
     }
 
-    /// Like [`Self::new`], with extra routes. These are not in the OpenAPI document, and must check tokens themselves.
+    /// Like [`Self::new`], with the cluster's host names and extra routes. Those routes are not in the OpenAPI document, and
+    /// must check tokens themselves.
     #[must_use]
-    pub fn with_routes(shop: Arc<Shop>, further: Router<Arc<Shop>>) -> Self {
+    pub fn with_routes(shop: Arc<Shop>, hosts: Hosts, further: Router<Arc<Shop>>) -> Self {
         let contract = contract();
         // Use utoipa's `to_json` to save build time. With axum's `Json`, this crate would compile the serializer of every
         // OpenAPI type again.
@@ -70,7 +75,15 @@ impl Front {
         let origin_checked = is_open
             .then(|| browsers::refuse_foreign_writes(router.clone(), Arc::clone(&shop)))
             .map(TowerToHyperService::new);
-        Self { shop, routers: Arc::new(Routers { plain: TowerToHyperService::new(router), origin_checked }) }
+        let (plain, hosts) = (TowerToHyperService::new(router), is_open.then_some(hosts));
+        Self { shop, routers: Arc::new(Routers { plain, origin_checked, hosts }) }
+    }
+
+    /// Whether a request with this `Host` may come from a web page that uses DNS rebinding. Such a page has no token, and a health
+    /// check gives it no data.
+    fn is_foreign(&self, host: &Authority, path: &str) -> bool {
+        self.routers.hosts.as_ref().is_some_and(|hosts| !hosts.is_own_or_private(host.host()))
+            && !health::PATHS.contains(&path)
     }
 
     /// Checks and answers a request. `full` means that the port was at its connection limit when this connection arrived. All
@@ -89,7 +102,10 @@ impl Front {
             request.headers_mut().insert(key::HEADER, key.clone());
         }
         let (mut head, body) = request.into_parts();
-        let mut checked = request::check(&head);
+        let (mut checked, foreign_host) = match request::check(&head) {
+            Ok(host) => (Ok(()), host.filter(|host| self.is_foreign(host, head.uri.path()))),
+            Err(problem) => (Err(problem), None),
+        };
         if !body.is_end_stream() && checked.is_ok() {
             // Request bodies share a fixed budget of memory. Only authorized `/v1` requests may use the budget. All other bodies
             // are read and discarded.
@@ -97,6 +113,10 @@ impl Front {
             // Boxing keeps the future of `answer` small, and so cheap to move. Requests without a body do not pay for the box.
             let received = Box::pin(body::receive(&head, body, budget)).await;
             checked = received.map(|received| _ = head.extensions.insert(Arc::new(received)));
+        }
+        // Refuse only after the body, since many clients read no answer while they still send.
+        if let Some(host) = foreign_host {
+            checked = Err(Problem::new(Code::Forbidden, hosts::refusal(host.host())));
         }
         if full && checked.is_ok() && !health::PATHS.contains(&head.uri.path()) {
             self.shop.request_metrics().rejected(Rejected::Connections);

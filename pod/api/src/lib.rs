@@ -3,7 +3,7 @@
 //!
 //! # The path of a request
 //! 1. [`port`] starts a [`server`], which accepts the connection. [`wire`] and [`malformed`] answer input that is not valid HTTP.
-//! 2. [`front`] assigns the idempotency [`key`], checks the head ([`request`]) and receives the [`body`].
+//! 2. [`front`] assigns the idempotency [`key`], checks the head ([`request`], [`hosts`]) and receives the [`body`].
 //! 3. A route checks the token ([`access`]) and builds the operation. [`v1`] has the routes under `/v1`. [`contract`] has the old
 //!    routes, which take all their [`arguments`] from the path. Both tables also generate the OpenAPI [`mod@document`].
 //! 4. [`shop`] waits for the [`concurrency_limit`], and sends the operation to the event loop.
@@ -28,6 +28,7 @@ pub mod contract;
 pub mod document;
 pub mod front;
 pub mod health;
+pub mod hosts;
 pub mod key;
 pub mod level;
 mod lookup_limit;

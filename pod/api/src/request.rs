@@ -11,28 +11,29 @@ use hyper::{HeaderMap, Uri, Version};
 /// proxy.
 const PROXY_HEADERS: [&str; 4] = ["host", "connection", "kassa-request-id", "idempotency-key"];
 
-/// Validates a request's head, which is its request line and headers.
+/// Validates a request's head, which is its request line and headers. Returns its `Host`, which HTTP/1.0 may leave out.
 ///
 /// # Errors
 /// If the head is too large, or has an invalid `Host` or path.
-pub fn check(head: &Parts) -> Result<(), Problem> {
+pub fn check(head: &Parts) -> Result<Option<Authority>, Problem> {
     check_sizes(&head.uri, &head.headers)?;
-    check_host(head.version, &head.headers)?;
-    check_path(head.uri.path())
+    let host = check_host(head.version, &head.headers)?;
+    check_path(head.uri.path())?;
+    Ok(host)
 }
 
 /// Requires one valid `Host` header (RFC 9112, section 3.2).
-fn check_host(version: Version, headers: &HeaderMap) -> Result<(), Problem> {
+fn check_host(version: Version, headers: &HeaderMap) -> Result<Option<Authority>, Problem> {
     let wrong = |detail| Err(Problem::new(Code::BadRequest, detail));
     let mut hosts = headers.get_all(HOST).iter();
     match (hosts.next(), hosts.next()) {
-        (None, _) if version < Version::HTTP_11 => Ok(()),
+        (None, _) if version < Version::HTTP_11 => Ok(None),
         (None, _) => wrong("the header `Host` is missing: HTTP/1.1 needs one"),
         (Some(_), Some(_)) => wrong("there are several headers `Host`: send one"),
-        (Some(host), None) if Authority::try_from(host.as_bytes()).is_err() => {
-            wrong("the header `Host` is not a name or address with an optional port")
-        }
-        (Some(_), None) => Ok(()),
+        (Some(host), None) => match Authority::try_from(host.as_bytes()) {
+            Ok(host) => Ok(Some(host)),
+            Err(_) => wrong("the header `Host` is not a name or address with an optional port"),
+        },
     }
 }
 

@@ -189,7 +189,7 @@ impl Config {
         self.peers.iter().chain(&self.further_peers).map(|(&pod, address)| (pod, address))
     }
 
-    /// The host names that the operators' port accepts in the `Host` header: those of all pods, and those in `api.hosts`.
+    /// The host names that the HTTP ports accept in the `Host` header: those of all pods, and those in `api.hosts`.
     #[must_use]
     pub fn hosts(&self) -> Vec<String> {
         let of_peers = self.addresses().filter_map(|(_, address)| Some(address.rsplit_once(':')?.0));

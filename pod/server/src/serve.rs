@@ -23,6 +23,7 @@ use crate::config::{self, Config};
 use crate::{faults, loss, office, operator};
 use anyhow::Context;
 use args::{read_settings, settings_in_effect};
+use kassa_api::hosts::Hosts;
 use kassa_api::{Front, Shop, port};
 use kassa_fabric::Network;
 use kassa_protocols::collect::CollectTree;
@@ -121,7 +122,7 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let cluster =
         operator::start(listener, sources, setup).context("the operators' port cannot be served")?;
     let (close, closed) = oneshot::channel::<()>();
-    let front = Front::with_routes(shop, office::routes(&config, handle.clone()));
+    let front = Front::with_routes(shop, Hosts::new(config.hosts()), office::routes(&config, handle.clone()));
     let clients = port::spawn_shops(http, front, limits.api.clone(), closed);
     let start = Start { config, limits, handle: handle.clone(), inbox, fabric, network, faults };
     let running = tokio::select! {

@@ -7,6 +7,7 @@
 //! children are spawned only on the main thread.
 
 use crate::files::write_whole;
+use crate::held_port::HeldPort;
 use anyhow::Context;
 use kassa_net::Backoff;
 use kassa_terminal::exit::{BROKEN, say};
@@ -15,7 +16,7 @@ use std::fmt::Display;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, ChildStdin, Command};
@@ -52,6 +53,10 @@ pub struct Spec {
     pub name: String,
     pub program: PathBuf,
     pub arguments: Vec<String>,
+    /// One more argument, for all starts after it has been set. Clones share it.
+    pub late_argument: Arc<OnceLock<String>>,
+    /// The child's port, if no other program may have it while the child does not run.
+    pub port: Option<HeldPort>,
     pub log: PathBuf,
     /// The path and the text of the child's configuration file. The file is written at each start, in case its directory was
     /// deleted.
@@ -108,7 +113,7 @@ impl Remote {
 /// `None` if `stop` became true.
 ///
 /// # Errors
-/// If the child cannot be started the first time, or its log cannot be written.
+/// If the child cannot be started the first time, its log cannot be written, or another program has taken its [`Spec::port`].
 pub async fn keep(
     spec: Spec,
     remote: Remote,
@@ -147,6 +152,9 @@ pub async fn keep(
         let _ = child.wait().await;
         if let Some(file) = &spec.pid_file {
             let _ = std::fs::remove_file(file);
+        }
+        if let Some(port) = &spec.port {
+            port.reclaim().await?;
         }
         let Some(status) = ended else { return Ok(None) };
         // A child that a signal has killed does not count as a failed start.
@@ -218,7 +226,7 @@ pub fn describe(status: ExitStatus) -> String {
 pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
     if let Some((file, text)) = &spec.config {
         let dir = file.parent().unwrap_or(file);
-        kassa_storage::durable::create_dir_all(dir)
+        kassa_storage::durable::create_private_dir(dir)
             .with_context(|| format!("cannot make {}", dir.display()))?;
         write_whole(file, text)?;
     }
@@ -230,7 +238,8 @@ pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
     let error_log = log.try_clone().with_context(|| format!("cannot write {}", spec.log.display()))?;
     let mut command = Command::new(&spec.program);
     let stdin = if spec.hears { Stdio::piped() } else { Stdio::null() };
-    command.args(&spec.arguments).stdin(stdin).stdout(log).stderr(error_log).process_group(0);
+    command.args(&spec.arguments).args(spec.late_argument.get());
+    command.stdin(stdin).stdout(log).stderr(error_log).process_group(0);
     for (name, _) in std::env::vars_os() {
         if name.to_str().is_some_and(is_own_variable) {
             command.env_remove(name);
@@ -239,8 +248,10 @@ pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
     if std::env::var_os(PURGE_DELAY.0).is_none() {
         command.envs([PURGE_DELAY]);
     }
+    spec.port.iter().for_each(HeldPort::lend);
     let child = command
         .spawn()
+        .inspect_err(|_| spec.port.iter().for_each(|port| port.set_open(false)))
         .with_context(|| format!("cannot start {} ({})", spec.name, spec.program.display()))?;
     if let (Some(file), Some(pid)) = (&spec.pid_file, child.id()) {
         // The child can run without its pid file, so only warn. If the disk is full, the pod gives a better message itself.

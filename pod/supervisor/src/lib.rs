@@ -8,6 +8,7 @@
 //! |---|---|
 //! | [`children`] | starts, restarts and signals a child |
 //! | [`parent`] | ends a child when its parent ends |
+//! | [`held_port`] | keeps other programs from the port of a child that does not run |
 //! | [`fault`] | the faults that a parent can inject into a pod |
 //! | [`prepared`] | describes a cluster that is ready to start |
 //! | [`stop`] | handles TERM and INT in this process |
@@ -16,6 +17,7 @@
 pub mod children;
 pub mod fault;
 pub mod files;
+pub mod held_port;
 pub mod parent;
 pub mod prepared;
 pub mod stop;

@@ -19,7 +19,7 @@ use kassa_maintenance::data::layout::{self, KEPT};
 use kassa_maintenance::data::workspace::{OUTPUT, Workspace, rename};
 use kassa_maintenance::data::{CONVERTING, LAYOUT, is_half_converted, is_pod_name};
 use kassa_runtime::failpoint;
-use kassa_storage::junk_files;
+use kassa_storage::{durable, junk_files};
 use kassa_terminal::exit::say;
 use kassa_terminal::fail;
 use std::fs;
@@ -70,7 +70,7 @@ fn convert_in_place(data: &Path, pods: &[PathBuf], sources: &Sources) -> anyhow:
     let workspace = Workspace::at(work.clone())?;
     let totals = convert::write(sources, &workspace)?;
     let commit = || {
-        fs::create_dir(work.join(OLD))?;
+        durable::create_private_dir(&work.join(OLD))?;
         workspace.keep()?;
         rename(&data.join(LAYOUT), &work.join(OLD).join(LAYOUT))
     };

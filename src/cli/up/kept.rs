@@ -3,7 +3,6 @@
 use super::survey::Survey;
 use kassa_fabric::identity::Identity;
 use kassa_maintenance::data::layout;
-use kassa_runtime::stores;
 use kassa_terminal::exit::say;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -16,44 +15,20 @@ pub fn tell(data: &Path, pod: u8, survey: &Survey, since: Instant) -> bool {
     let cluster_of = |pod| Some(Identity::read(&layout::pod(data, pod)).ok()??.formed?.cluster);
     let (dir, leader) = (layout::pod(data, pod), survey.leader);
     let is_foreign = cluster_of(pod).zip(cluster_of(leader)).is_some_and(|(own, running)| own != running);
-    let first: Vec<String> = (0..survey.plan().pods).map(|pod| format!("pod-{pod}")).collect();
-    let new_cluster = format!(
-        "if the shop's data is missing, a new cluster has formed in {}. Press Ctrl-C, move what is new away, put the old data back \
-         or mount its disk, and start `kassa up` again",
-        first.join(", ")
-    );
-    let found = if is_foreign {
+    let why = if is_foreign {
         format!(
             "pod {pod} belongs to another cluster than pod {leader}, and may have the only copy of its shards"
         )
     } else if since.elapsed() < REPORTS_WITHIN {
         return false;
-    } else if shows_no_cluster(&dir) {
-        say(&format!("{} is kept: the directory shows no sign of a cluster\n{new_cluster}", dir.display()));
-        return true;
     } else {
         format!(
             "the cluster does not need pod {pod}, but that pod has not reported that it holds no shard. After a scale-down or \
              `kassa forget`, that does no harm"
         )
     };
-    say(&format!(
-        "{} is kept: {found}\n{new_cluster}\n\
-         if the old data is lost, restore a backup: `kassa replace` and `kassa recover` cannot bring back a shard of which no copy \
-         is left",
-        dir.display()
-    ));
+    say(&format!("{} is kept: {why}", dir.display()));
     true
-}
-
-/// Whether a pod's directory has no sign of a cluster, as with a new pod or an empty mount point. A damaged identity, and stores
-/// without an identity, are such signs.
-fn shows_no_cluster(dir: &Path) -> bool {
-    match Identity::read(dir) {
-        Ok(Some(identity)) => identity.formed.is_none(),
-        Ok(None) => !stores::NAMES.iter().any(|store| dir.join(store).exists()),
-        Err(_) => false,
-    }
 }
 
 /// Makes room for a new pod with the number of a kept one, which must have ended. Returns whether that has worked.

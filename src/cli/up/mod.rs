@@ -8,12 +8,14 @@ mod console;
 mod conversion;
 mod fixture;
 mod follow;
+mod formation;
 mod free_ports;
 mod kept;
 mod logs;
 pub mod nginx;
 mod pods;
 mod ports;
+pub mod proxy;
 mod survey;
 mod welcome;
 mod zones;
@@ -23,23 +25,24 @@ use anyhow::Context;
 use clap::Args;
 pub(super) use fixture::FixtureArgs;
 use follow::{Child, Ended, Running};
+use formation::Formation;
 use free_ports::FreePorts;
 use kassa_api::access::{Grant, Right};
 use kassa_client::demo::Demo;
 use kassa_client::place::{self, DATA_DEFAULT};
 use kassa_client::{Target, Token};
-use kassa_fabric::identity::Identity;
-use kassa_maintenance::data::layout;
+use kassa_maintenance::data::{is_used, layout};
 use kassa_server::config::Config;
+use kassa_storage::durable;
 use kassa_supervisor::children::Spec;
-use kassa_supervisor::prepared::{self, Prepared, PreparedFront};
+use kassa_supervisor::prepared::{self, Prepared};
 use kassa_terminal::exit::say;
 use kassa_terminal::fail;
 use layout::{PODS_MAX, Size};
-use nginx::{Front, Nginx};
+use nginx::Nginx;
 use pods::Shared;
 use ports::Chosen;
-use std::net::{Ipv4Addr, SocketAddr};
+use proxy::Proxy;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::time::Duration;
@@ -138,8 +141,9 @@ async fn run_cluster(
     stop: impl Future<Output = ()>,
 ) -> anyhow::Result<()> {
     let free_ports = fixture.free_ports.then(FreePorts::reserve).transpose()?;
-    let (mut cluster, config, token) = prepare(args, free_ports.as_ref(), PODS_MAX, Purpose::Shop).await?;
-    let (replicas, token) = (config.replicas, token.as_ref());
+    let Setup { mut cluster, config, token, starting, is_forming } =
+        prepare(args, free_ports.as_ref(), PODS_MAX, Purpose::Shop).await?;
+    let (data, token) = (cluster.data.clone(), token.as_ref());
     let mut all_pods: Vec<Spec> =
         cluster.pods.iter().chain(&cluster.later).cloned().map(Spec::with_faults).collect();
     zones.assign(&mut all_pods);
@@ -149,9 +153,9 @@ async fn run_cluster(
     console::start(cluster.operator_ports[0], &config, token.cloned(), demo).await?;
     let children = all_pods.iter().chain(cluster.front.iter().map(|front| &front.spec));
     logs::bound(children.map(|spec| spec.log.clone()).collect())?;
-    let here = pods_here(&all_pods, cluster.pods.len(), replicas);
-    listen(&mut cluster, here.iter().copied());
-    for number in here {
+    let mut formation = Formation::new(&data, &all_pods, is_forming);
+    listen(&mut cluster, starting.iter().copied());
+    for number in starting {
         running.start(Child::Pod(number), all_pods[usize::from(number)].clone());
     }
     // Record the URLs before the cluster is ready, since a pod may be waiting for a command such as `kassa replace`.
@@ -167,29 +171,35 @@ async fn run_cluster(
     let mut look = tokio::time::interval(FOLLOW_EVERY);
     while gave_up.is_none() {
         tokio::select! {
-            () = welcome.print_when_ready(&cluster), if !welcomed => welcomed = true,
+            upgrade_hint = welcome.wait(&cluster), if !welcomed => {
+                formation.update();
+                welcome.print(&cluster, upgrade_hint.as_deref());
+                welcomed = true;
+            }
             () = &mut stop => break,
             _ = look.tick() => {
+                formation.update();
                 if let Some(survey) = Survey::take(running.pods(), cluster.operator_ports[0], token).await
                     // The URLs also change if a leaving pod is wanted again, although no process starts then.
-                    && (running.follow(&survey, &cluster.data, &all_pods)
+                    && (running.follow(&survey, &data, &all_pods)
                         || cluster.operator_ports.len() < usize::from(survey.plan().pods))
                 {
                     listen(&mut cluster, 0..survey.plan().pods);
                     write_place(&cluster);
                 }
             }
-            Some(ended) = running.next() => gave_up = given_up(ended, running.pods().count(), &cluster)?,
+            Some(ended) = running.next() => gave_up = given_up(ended, running.pods().count(), &cluster),
         }
     }
     if gave_up.is_none() {
         say("stopping");
     }
-    place::remove(&cluster.data);
+    place::remove(&data);
     running.stop_all();
     while let Some(ended) = running.next().await {
         ended.status?;
     }
+    formation.update();
     gave_up.map_or(Ok(()), |why| Err(fail::impossible(why).into()))
 }
 
@@ -199,20 +209,11 @@ fn targets(ports: &[u16], token: Option<&Token>) -> Vec<Target> {
 
 /// The numbers of the pods to start: each pod that has a directory, since `kassa scale` may have changed the cluster's size.
 ///
-/// Until the cluster has formed, all `founders` start too, since an interrupted first start may have made only some of their
-/// directories. Afterwards the first `replicas` pods do: they never leave, so a missing directory means a lost disk.
-fn pods_here(all: &[Spec], founders: usize, replicas: usize) -> Vec<u8> {
-    let has_directory = |spec: &Spec| spec.log.parent().is_some_and(kassa_maintenance::data::is_used);
-    // A damaged identity may be that of a member.
-    let has_not_joined = |dir| Identity::read(dir).is_ok_and(|it| it.is_none_or(|it| it.formed.is_none()));
-    let is_new = all.iter().filter_map(|spec| spec.log.parent()).all(has_not_joined);
-    let needed = if is_new { founders } else { replicas };
-    let is_here = |number: usize, spec| number < needed || has_directory(spec);
-    (0..)
-        .zip(all)
-        .filter(|(number, spec)| is_here(usize::from(*number), spec))
-        .map(|(number, _)| number)
-        .collect()
+/// The first `needed` pods start in any case. Until the cluster has formed, those are all founders. Afterwards they are as many as
+/// a shard has replicas: these pods never leave, so a missing directory means a lost disk.
+fn pods_to_start(data: &Path, needed: usize) -> Vec<u8> {
+    let starts = |&pod: &u8| usize::from(pod) < needed || is_used(&layout::pod(data, pod));
+    (0..).take(PODS_MAX.into()).filter(starts).collect()
 }
 
 /// Sets the cluster's lists of ports to the ports of `pods`, which must begin with pod 0.
@@ -223,10 +224,12 @@ fn listen(cluster: &mut Prepared, pods: impl Iterator<Item = u8>) {
 }
 
 /// Called when a child has ended and will not be restarted. Returns an error message if the cluster cannot continue.
-fn given_up(ended: Ended, pods_left: usize, cluster: &Prepared) -> anyhow::Result<Option<String>> {
+fn given_up(ended: Ended, pods_left: usize, cluster: &Prepared) -> Option<String> {
     let (which, has_refused) = (ended.which, ended.has_refused());
-    if ended.status?.is_none() {
-        return Ok(None);
+    match ended.status {
+        Ok(Some(_)) => {}
+        Ok(None) => return None,
+        Err(error) => return Some(format!("{error:#}")),
     }
     if let Child::Pod(pod) = which
         && has_refused
@@ -238,15 +241,15 @@ fn given_up(ended: Ended, pods_left: usize, cluster: &Prepared) -> anyhow::Resul
     }
     if let (Child::Nginx, Some(front)) = (which, &cluster.front) {
         let log = &front.spec.log;
-        return Ok(Some(format!(
+        return Some(format!(
             "nginx does not start: {}\nall that it said is in {}; an empty PATH leaves nginx out",
             last_line(log),
             log.display()
-        )));
+        ));
     }
     let log = cluster.pods[0].log.display();
     let none = format!("no pod is left running\nthe reason is at the end of {log}");
-    Ok((pods_left == 0).then_some(none))
+    (pods_left == 0).then_some(none)
 }
 
 fn last_line(log: &Path) -> String {
@@ -263,21 +266,35 @@ enum Purpose {
     Test,
 }
 
-/// Writes the cluster's files and chooses its ports. Returns the cluster, the configuration of pod 0, and a token for requests.
-///
-/// The cluster may later grow to `room` pods.
+/// A cluster that is ready to start.
+struct Setup {
+    cluster: Prepared,
+    /// The configuration of pod 0.
+    config: Config,
+    token: Option<Token>,
+    /// The numbers of the pods that start now.
+    starting: Vec<u8>,
+    is_forming: bool,
+}
+
+/// Writes the cluster's files and chooses its ports. The cluster may later grow to `room` pods.
 async fn prepare(
     args: &UpArgs,
     free_ports: Option<&FreePorts>,
     room: u16,
     purpose: Purpose,
-) -> anyhow::Result<(Prepared, Config, Option<Token>)> {
+) -> anyhow::Result<Setup> {
     conversion::resume(&args.data)?;
     // Check the flags and the configuration before writing anything.
-    let size = if args.fresh { args.size } else { args.size.of_cluster_in(&args.data)? };
-    let nginx = find_nginx(args)?.map(|(nginx, port)| (nginx, free_ports.map_or(port, |free| free.nginx)));
+    let size = if args.fresh {
+        args.size
+    } else {
+        formation::require_disks(&args.data)?;
+        args.size.of_cluster_in(&args.data)?
+    };
+    let proxy = Proxy::find(args, free_ports.map(|free| free.nginx))?;
     let http_port = free_ports.map_or(args.http_port, |free| free.ports.http);
-    let chosen = Chosen::new(http_port, size.pods(), nginx.as_ref().map(|(_, port)| *port))?;
+    let chosen = Chosen::new(http_port, size.pods(), proxy.as_ref().map(|proxy| proxy.port))?;
     let restored =
         Some(args.data.join(kassa_maintenance::data::RESTORED)).filter(|file| !args.fresh && file.exists());
     let files = [restored.as_deref(), args.config.as_deref()];
@@ -304,48 +321,46 @@ async fn prepare(
     if !args.fresh {
         admission::admit(&data, &config).await?;
     }
-    let mut token = Token::from_env()?;
-    if let Some(dir) = &config.tokens {
-        // `kassa up` makes a token for its own requests. Only the token's hash is stored, so the file is harmless if it stays
-        // behind after the exit.
-        let (own, grant) = Grant::new(vec![Right::Load, Right::Operate]);
-        token::store(dir, &format!("kassa-up-{http_port}"), &grant).map_err(|error| {
-            fail::usage(format!(
-                "[api] tokens: {error:#}\n`kassa up` adds a token of its own to that directory"
-            ))
-        })?;
-        token = Some(Token::new(&own)?);
-    }
-    match purpose {
+    let token = own_token(&config, http_port)?;
+    let is_forming = match purpose {
         Purpose::Shop => layout::begin(&data, args.fresh, size)?,
-        Purpose::Test => layout::begin_test(&data, size)?,
-    }
+        Purpose::Test => layout::begin_test(&data, size).map(|()| true)?,
+    };
 
+    let needed = if is_forming { size.pods().into() } else { config.replicas };
+    let starting = pods_to_start(&data, needed);
+    for pod in starting.iter().map(|&pod| u16::from(pod)).filter(|pod| *pod >= size.pods()) {
+        ports::require_free(http_port + pod).await?;
+    }
     if args.tls {
+        durable::create_private_dir(&certificates)
+            .with_context(|| format!("cannot make {}", certificates.display()))?;
         certs::ensure(&certificates)?;
     }
     let mut pods = shared.specs(&data, ports, !args.no_restart)?;
+    let front = proxy.map(|it| it.prepare(&data, &config, &mut pods, http_port, &starting)).transpose()?;
+    if front.is_none() {
+        let advice = Nginx::advice();
+        say(&format!(
+            "no nginx on the PATH, so none stands in front; any pod answers any request\n       {advice}"
+        ));
+    }
     let later = pods.split_off(usize::from(size.pods()));
-    let http_ports: Vec<u16> = (http_port..http_port + size.pods()).collect();
+    let http_ports = (http_port..http_port + size.pods()).collect();
     let operator_ports = (ports.operator..ports.operator + size.pods()).collect();
-    let front = match nginx {
-        Some((nginx, port)) => {
-            // List every pod that may be added later, since reloading nginx would close the connections of clients.
-            let all = (http_port..).take(pods.len() + later.len());
-            let all: Vec<u16> = all.filter(|pod| *pod != port).collect();
-            let front = local_front(&data, port, &all, config.gathered);
-            front.write_for(pods.len())?;
-            Some(PreparedFront { port, spec: front_spec(&nginx, &front, &pods[0].program) })
-        }
-        None => {
-            let advice = Nginx::advice();
-            say(&format!(
-                "no nginx on the PATH, so none stands in front; any pod answers any request\n       {advice}"
-            ));
-            None
-        }
-    };
-    Ok((Prepared { data, http_ports, operator_ports, pods, later, front, lock }, config, token))
+    let cluster = Prepared { data, http_ports, operator_ports, pods, later, front, lock };
+    Ok(Setup { cluster, config, token, starting, is_forming })
+}
+
+/// The token for the requests of `kassa up`. If the cluster has a directory of tokens, a new one is made. Only its hash is stored,
+/// so the file is harmless if it stays behind after the exit.
+fn own_token(config: &Config, http_port: u16) -> anyhow::Result<Option<Token>> {
+    let Some(dir) = &config.tokens else { return Ok(Token::from_env()?) };
+    let (own, grant) = Grant::new(vec![Right::Load, Right::Operate]);
+    token::store(dir, &format!("kassa-up-{http_port}"), &grant).map_err(|error| {
+        fail::usage(format!("[api] tokens: {error:#}\n`kassa up` adds a token of its own to that directory"))
+    })?;
+    Ok(Some(Token::new(&own)?))
 }
 
 /// Prepares a new cluster for a command that measures or breaks it. A pod that dies is not restarted, and the leaders are spread over
@@ -364,51 +379,8 @@ pub(super) async fn prepare_with_token(
     }
     let size = Size { pods: Some(pods), ..Size::default() };
     let args = UpArgs { size, http_port, data, nginx, fresh: true, config, tls, no_restart: true };
-    let (cluster, _, token) = prepare(&args, None, room, Purpose::Test).await?;
+    let Setup { cluster, token, .. } = prepare(&args, None, room, Purpose::Test).await?;
     Ok((cluster, token))
-}
-
-/// Finds nginx, and chooses its port. A missing nginx is an error only if `--nginx` was given.
-fn find_nginx(args: &UpArgs) -> anyhow::Result<Option<(Nginx, u16)>> {
-    match (Nginx::find(), args.nginx) {
-        (Some(nginx), port) => {
-            Ok(Some((nginx, port.unwrap_or_else(|| args.http_port.saturating_sub(NGINX_BELOW)))))
-        }
-        (None, Some(port)) => {
-            Err(fail::usage(format!("--nginx {port}: there is no nginx on the PATH\n{}", Nginx::advice()))
-                .into())
-        }
-        (None, None) => Ok(None),
-    }
-}
-
-/// The settings of an nginx in front of the local pods on `http_ports`, with its files under the data directory.
-#[must_use]
-pub fn front(data: &Path, port: u16, http_ports: &[u16]) -> Front {
-    local_front(data, port, http_ports, true)
-}
-
-fn local_front(data: &Path, port: u16, http_ports: &[u16], gathered: bool) -> Front {
-    let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let pods: Vec<SocketAddr> = http_ports.iter().map(|&port| local(port)).collect();
-    let front = Front::local(data.join("nginx"), local(port), &pods);
-    if gathered { Front { ordered: true, absent_s: None, ..front } } else { front }
-}
-
-fn front_spec(nginx: &Nginx, front: &Front, this: &Path) -> Spec {
-    let mut arguments = vec!["run-with-parent".to_owned(), std::process::id().to_string(), "--".to_owned()];
-    arguments.extend(nginx.command(front));
-    Spec {
-        name: "nginx".into(),
-        program: this.to_owned(),
-        arguments,
-        log: front.error_log.clone().into(),
-        config: None,
-        pid_file: None,
-        restart: true,
-        must_start: true,
-        hears: false,
-    }
 }
 
 /// The addresses of a running cluster.

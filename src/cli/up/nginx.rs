@@ -10,6 +10,7 @@
 
 use anyhow::Context;
 use kassa_api::problem::{Code, Problem};
+use kassa_storage::durable;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -48,7 +49,7 @@ const CONTAINER_POD_PORT: u16 = 8000;
 const OF_CONTAINERS: &str =
     "        # This pattern matches nothing where the kernel has no IPv6, or where that file is missing.
         include /proc/sys/net/ipv[6]/../../../../config/nginx-ipv6.conf;
-        # Pods answer it for operators. Shops have no business with it.
+        # Pods of older releases serve this route of operators on the shops' port too.
         location = /status { internal; error_page 404 = @no_such_path; }
 ";
 
@@ -162,27 +163,18 @@ impl Front {
     /// # Errors
     /// If the directory or the configuration file cannot be written.
     pub fn write(&self) -> anyhow::Result<()> {
-        self.write_for(CONTAINER_PODS_MIN)
-    }
-
-    /// Like [`Self::write`], for a cluster that starts with `running` pods. If those are fewer than three, [`Self::absent_s`]
-    /// applies to all further pods, whose ports may belong to another program.
-    pub(super) fn write_for(&self, running: usize) -> anyhow::Result<()> {
-        std::fs::create_dir_all(&self.dir).with_context(|| format!("cannot make {}", self.dir.display()))?;
+        durable::create_private_dir(&self.dir)
+            .with_context(|| format!("cannot make {}", self.dir.display()))?;
         let file = self.dir.join("nginx.conf");
         let text = format!(
             "# Written by `kassa up`, anew at every start: changes made here are lost.\n{}",
-            self.render_for(running.min(CONTAINER_PODS_MIN))
+            self.render()
         );
         std::fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))
     }
 
     #[must_use]
     pub fn render(&self) -> String {
-        self.render_for(CONTAINER_PODS_MIN)
-    }
-
-    fn render_for(&self, running: usize) -> String {
         // nginx tries each pod up to twice. The location `@refused` may add one attempt, to fetch the body of a 400.
         let further = if self.looks_up { LOOKED_UP_MAX + 1 + self.pods.len() } else { 0 };
         let attempts = 2 * self.pods.len() + 1 + further;
@@ -219,7 +211,7 @@ impl Front {
             ("@connections@", CONNECTIONS.min(self.open_files_max).to_string()),
             ("@in_doubt@", in_doubt.collect()),
             ("@workers@", self.workers.to_string()),
-            ("@pods@", self.pods_by_load(running)),
+            ("@pods@", self.pods_by_load()),
             ("@connect_within@", format!("{}ms", self.connect_within_ms)),
             ("@listen@", self.listen.to_string()),
             ("@container@", if self.is_in_container { OF_CONTAINERS } else { "" }.to_owned()),
@@ -240,9 +232,9 @@ impl Front {
 
     /// An upstream in which a request goes to the pod that has the fewest in progress, relative to its weight.
     /// Requests pile up at a pod that hangs, so new ones soon go to the other pods.
-    fn pods_by_load(&self, running: usize) -> String {
+    fn pods_by_load(&self) -> String {
         let first_round = self.servers(&|number| {
-            let left_out_s = if number < running { 1 } else { self.absent_s? };
+            let left_out_s = if number < CONTAINER_PODS_MIN { 1 } else { self.absent_s? };
             Some(format!("max_fails=1 fail_timeout={left_out_s}s"))
         });
         format!(

@@ -9,6 +9,7 @@ use kassa_terminal::exit::say;
 use kassa_terminal::fail;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::sync::Arc;
 use toml::{Table, Value};
 
 /// The configuration that all pods have in common, from a file and from flags.
@@ -123,6 +124,8 @@ impl Shared {
                 name: format!("pod {pod}"),
                 program: program.clone(),
                 arguments: arguments.map(str::to_owned).into(),
+                late_argument: Arc::default(),
+                port: None,
                 log: dir.join("log"),
                 config: Some((config, text)),
                 pid_file: Some(dir.join("pid")),

@@ -77,11 +77,7 @@ impl Chosen {
         let (until, usual) = (Instant::now() + PORT_WAIT, self.usual());
         let of_pods = (self.http..self.http + self.pods).map(|port| (port, "a pod"));
         for (port, whose) in of_pods.chain(self.nginx.map(|port| (port, "nginx"))) {
-            if !becomes_free(port, until).await {
-                return Err(fail::impossible(format!(
-                    "port {port}, for {whose}, is taken\nstop what listens there, or choose other ports with --http-port PORT and --nginx PORT"
-                )));
-            }
+            require_free_by(until, port, whose).await?;
         }
         let mut ours: Vec<u16> = (self.http..self.http + PODS_MAX).chain(self.nginx).collect();
         let fabric = self.place("the links between pods", usual.fabric, 0, &ours, until).await?;
@@ -121,6 +117,23 @@ impl Chosen {
         say(&format!("port {obstacle} is taken, so the ports for {whose} begin at {first}"));
         Ok(first)
     }
+}
+
+/// Waits until the shops' port of a pod that `kassa scale` has added is free.
+///
+/// # Errors
+/// If the port stays taken.
+pub async fn require_free(port: u16) -> Result<(), Failure> {
+    require_free_by(Instant::now() + PORT_WAIT, port, "a pod").await
+}
+
+async fn require_free_by(until: Instant, port: u16, whose: &str) -> Result<(), Failure> {
+    if becomes_free(port, until).await {
+        return Ok(());
+    }
+    Err(fail::impossible(format!(
+        "port {port}, for {whose}, is taken\nstop what listens there, or choose other ports with --http-port PORT and --nginx PORT"
+    )))
 }
 
 fn is_free(port: u16) -> bool {

@@ -53,8 +53,8 @@ impl Survey {
 
     /// Whether `pod` is proved to have left: neither the leader's plan nor the pod's own needs it, and it holds no shard.
     ///
-    /// The leader's plan alone is no proof. *Forbidden:* pod 0 starts empty, and forms a new cluster of one. Pods 1 and 2 have the
-    /// only copies of the shop's shards, and are silent because they wait for the old pod 0. The new plan has them deleted.
+    /// The leader's plan alone is no proof. *Forbidden:* pod 0 has the disk of another cluster, of one pod. Pods 1 and 2 have
+    /// the only copies of the shop's shards, and are silent because they wait for their own pod 0. The other plan has them deleted.
     pub fn has_left(&self, pod: u8) -> bool {
         // Every pod follows the cluster group, also without a vote.
         let is_empty = |own: &Status| own.shards.iter().all(|shard| shard.module == "cluster");

@@ -42,17 +42,21 @@ impl<'a> Welcome<'a> {
         Self { config, token, json, began: Instant::now(), said_why: false }
     }
 
-    /// The caller may cancel this future, for example to start another pod, and then call the function again.
-    pub async fn print_when_ready(&mut self, cluster: &Prepared) {
+    /// Waits until all ports are ready, and returns any hint to raise the cluster's level. The caller may cancel this future, for
+    /// example to start another pod, and then call the function again.
+    pub async fn wait(&mut self, cluster: &Prepared) -> Option<String> {
         for port in cluster.http_ports.iter().copied().chain(cluster.front.as_ref().map(|front| front.port)) {
             self.wait_until_ready(port).await;
         }
-        let upgrade_hint = upgrade::hint(&targets(&cluster.operator_ports, self.token), &cluster.data).await;
+        upgrade::hint(&targets(&cluster.operator_ports, self.token), &cluster.data).await
+    }
+
+    pub fn print(&self, cluster: &Prepared, upgrade_hint: Option<&str>) {
         if self.json {
-            upgrade_hint.iter().for_each(|hint| say(hint));
+            upgrade_hint.into_iter().for_each(say);
             print::line(&as_json(cluster).to_string());
         } else {
-            self.print_addresses(cluster, upgrade_hint.as_deref());
+            self.print_addresses(cluster, upgrade_hint);
             print_tour(cluster, self.config.tokens.as_deref());
         }
     }

@@ -131,7 +131,7 @@ impl Log {
     /// Locks and reads the log, without changing it.
     pub fn inspect(dir: &Path, options: Options) -> Result<InspectedLog, OpenError> {
         if !options.must_exist {
-            durable::create_dir_all(dir).map_err(OpenError::io(dir))?;
+            durable::create_private_dir(dir).map_err(OpenError::io(dir))?;
         }
         let lock = store::lock(dir)?;
         let contents = match Marker::read(dir)? {

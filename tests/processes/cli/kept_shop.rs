@@ -11,22 +11,22 @@ use std::path::Path;
 const CUSTOMERS: u32 = 12;
 
 /// `kassa up` with few shards, and without nginx.
-fn up_command(data: &Path, flags: &[&str]) -> std::process::Command {
+pub fn up_command(data: &Path, flags: &[&str]) -> std::process::Command {
     let mut command = Up::command(data, flags);
     command.env("PATH", "").env("KASSA_CLUSTER_SHARDS", "3");
     command
 }
 
-fn up(data: &Path, flags: &[&str]) -> Up {
+pub fn up(data: &Path, flags: &[&str]) -> Up {
     Up::start_with(up_command(data, flags), data)
 }
 
-fn give_credit(port: u16, customer: &str) {
+pub fn give_credit(port: u16, customer: &str) {
     put(port, &format!("customers/{customer}"), "{}");
     put(port, &format!("customers/{customer}/adjustments/first"), r#"{"delta":"100","reason":""}"#);
 }
 
-fn balance(port: u16, customer: &str) -> String {
+pub fn balance(port: u16, customer: &str) -> String {
     field(&good(port, "GET", &format!("/v1/customers/{customer}")), "balance")
 }
 
@@ -50,11 +50,14 @@ fn assert_whole(data: &Path) {
 }
 
 #[test]
-fn up_keeps_the_pods_that_a_new_cluster_does_not_know() {
+fn up_keeps_the_pods_that_another_cluster_does_not_know() {
     let (_turn, dir) = (heavy_turn(), scratch());
     let (data, away) = (dir.path().join("data"), dir.path().join("away"));
     grow_a_shop(&data);
+    let other = dir.path().join("other");
+    up(&other, &["--pods=1"]).stop();
     fs::rename(data.join("pod-0"), &away).unwrap();
+    fs::rename(other.join("pod-0"), data.join("pod-0")).unwrap();
 
     let empty = Process::start_parent(up_command(&data, &[]), 0);
     for pod in [1, 2] {
@@ -65,8 +68,7 @@ fn up_keeps_the_pods_that_a_new_cluster_does_not_know() {
     let (_, lines) = empty.terminate();
     assert_eq!(lines.iter().filter(|line| line.contains("is kept")).count(), 2, "{lines:#?}");
 
-    // As the message advises.
-    fs::rename(data.join("pod-0"), dir.path().join("new")).unwrap();
+    fs::rename(data.join("pod-0"), other.join("pod-0")).unwrap();
     fs::rename(&away, data.join("pod-0")).unwrap();
     assert_whole(&data);
 }
@@ -139,35 +141,26 @@ fn up_moves_a_refused_directory_aside_only_if_its_pod_has_no_duties() {
 }
 
 #[test]
-fn up_speaks_of_lost_data_unless_a_kept_directory_shows_no_cluster() {
+fn up_keeps_whatever_appears_in_the_directory_of_a_pod_that_is_not_needed() {
     let (_turn, dir) = (heavy_turn(), scratch());
     let data = dir.path().join("data");
-    let unformed = Plan::new(&dir.path().join("other"), 3, &["--set=cluster.shards=2"]);
-    let alone = unformed.start(0);
-    eventually("the lone pod has an identity", || unformed.data(0).join("identity").exists());
-    drop(alone);
-
     let shop = up(&data, &["--pods=1"]);
     let cases = [
-        (1, "log", String::new(), true),
-        (2, "identity", read(&unformed.data(0).join("identity")), true),
-        (3, "identity", read(&data.join("pod-0/identity")), false),
-        (4, "identity", "damaged".to_owned(), false),
-        (5, "stock/version", String::new(), false),
+        (1, "log", String::new()),
+        (2, "identity", read(&data.join("pod-0/identity"))),
+        (3, "identity", "damaged".to_owned()),
+        (4, "stock/version", String::new()),
     ];
-    for (pod, file, content, _) in &cases {
+    for (pod, file, content) in &cases {
         let file = data.join(format!("pod-{pod}/{file}"));
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, content).unwrap();
     }
-    for (pod, _, _, shows_no_cluster) in &cases {
-        let why = if *shows_no_cluster { "the directory shows no sign" } else { "the cluster" };
-        shop.process.wait_line(&format!("pod-{pod} is kept: {why}"));
+    for (pod, ..) in &cases {
+        shop.process.wait_line(&format!("pod-{pod} is kept: the cluster does not need pod {pod}"));
     }
-    let (_, lines) = shop.process.terminate();
-    let count = |advice| lines.iter().filter(|line| line.contains(advice)).count();
-    assert_eq!(["a new cluster has formed", "restore a backup"].map(count), [5, 3], "{lines:#?}");
-    assert!(cases.iter().all(|(pod, file, ..)| data.join(format!("pod-{pod}/{file}")).exists()));
+    shop.stop();
+    assert!(cases.iter().all(|(pod, file, _)| data.join(format!("pod-{pod}/{file}")).exists()));
 }
 
 #[test]

@@ -77,7 +77,7 @@ fn junk_in_the_stores_is_no_damage() {
 #[test]
 fn a_new_pod_starts_on_volumes_with_junk() {
     let shop = Fixture::empty();
-    shop.write("data/cluster.toml", "# Made by `kassa up`\npods = 1\n");
+    shop.write("data/cluster.toml", "# Made by `kassa up`\npods = 1\nforming = true\n");
     for store in ["journal", "order", "stock", "payment"] {
         fs::create_dir_all(shop.path(&format!("data/pod-0/{store}/lost+found"))).unwrap();
     }

@@ -99,7 +99,7 @@ fn up_starts_all_founders_until_the_cluster_has_formed() {
     let (_turn, dir) = (heavy_turn(), scratch());
     let data = dir.path().join("data");
     fs::create_dir_all(data.join("pod-0")).unwrap();
-    fs::write(data.join("cluster.toml"), "# Made by `kassa up`\npods = 4\n").unwrap();
+    fs::write(data.join("cluster.toml"), "# Made by `kassa up`\npods = 4\nforming = true\n").unwrap();
     fs::write(data.join("pod-0/kassa.toml"), "").unwrap();
     let config = write_few_shards(dir.path());
     let first = up(&data, &["--pods=4", &config]);
@@ -125,8 +125,14 @@ fn up_finishes_the_deletion_of_a_pod() {
     assert_eq!(Process::start(strace.killing(&fresh, "unlinkat", 12), 0).wait().0, None);
     assert!(["order", "stock", "payment"].iter().any(|store| data.join("pod-0").join(store).exists()));
 
-    let up = up(&data, &[&config]);
-    assert_eq!(ask(up.port, "GET", "/payment/find_user/0").unwrap().0, 404);
+    run(&mut Up::command(&data, &[&config])).expect(3, "to begin an empty shop instead, add --fresh");
+
+    expect(0, &mut command(dir.path(), "restore ~/backup --into ~/restored --pods 1"));
+    let restored = dir.path().join("restored");
+    fs::rename(data.join("pod-0"), restored.join("pod-1")).unwrap();
+    let up = up(&restored, &[]);
+    assert!(!restored.join("pod-1").exists());
+    assert_eq!(ask(up.port, "GET", "/payment/find_user/0").unwrap().0, 200);
 }
 
 #[test]

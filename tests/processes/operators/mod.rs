@@ -11,6 +11,7 @@ mod https;
 mod import;
 mod import_files;
 mod interrupted;
+mod modes;
 mod recover;
 mod scale;
 mod status;

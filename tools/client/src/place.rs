@@ -4,10 +4,15 @@ use crate::Target;
 use crate::token::Token;
 use kassa_supervisor::files::write_whole;
 use kassa_terminal::fail;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
-/// This file is in the data directory while `kassa up` runs. Its first line is the URL for shops, and each further line is the
-/// operators' URL of one pod.
+/// `kassa up` writes this file in its data directory. The first line is the URL for shops, and each further line is the operators'
+/// URL of one pod.
+///
+/// The file outlives a kill, and is in every copy of the directory. Its ports may then be those of another cluster, so the file
+/// counts only while a process holds the directory's lock.
 const FILE: &str = "urls";
 /// The data directory if the user names none.
 pub const DATA_DEFAULT: &str = "kassa-data";
@@ -23,10 +28,10 @@ pub fn write(data: &Path, shop: &str, operators: &[String]) -> anyhow::Result<()
     write_whole(&data.join(FILE), &format!("{shop}\n{}\n", operators.join("\n")))
 }
 
-/// Removes the record of the URLs, when the cluster stops.
+/// Removes the record of the URLs, when the cluster stops and before it starts.
 pub fn remove(data: &Path) {
     // An error is ignored, since the file may never have been written.
-    let _ = std::fs::remove_file(data.join(FILE));
+    let _ = fs::remove_file(data.join(FILE));
 }
 
 /// The ports for shops: all of `urls`, or else the port that `kassa up` has recorded in `data` or in `./kassa-data`.
@@ -34,7 +39,7 @@ pub fn remove(data: &Path) {
 /// # Errors
 /// If a URL is invalid, or no cluster runs in `data`.
 pub fn shop(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>> {
-    let known = known(data)?;
+    let known = known(urls, data)?;
     choose(urls, known.get(..1).unwrap_or_default(), SHOP)
 }
 
@@ -44,7 +49,7 @@ pub fn shop(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>>
 /// # Errors
 /// If a URL is invalid, or no cluster runs in `data`.
 pub fn operators(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>> {
-    let known = known(data)?;
+    let known = known(urls, data)?;
     let names = choose(urls, known.get(1..).unwrap_or_default(), OPERATORS)?;
     Ok(names.into_iter().flat_map(Target::into_pods).collect())
 }
@@ -57,23 +62,37 @@ fn choose(urls: &[String], known: &[String], default: &str) -> anyhow::Result<Ve
     urls.iter().map(|url| Ok(Target::parse(url)?.with_token(token.as_ref()))).collect()
 }
 
-/// The lines of [`FILE`]. A missing file is an error only if the user has named the directory.
-fn known(data: Option<&Path>) -> anyhow::Result<Vec<String>> {
-    match (std::fs::read_to_string(data.unwrap_or(Path::new(DATA_DEFAULT)).join(FILE)), data) {
-        (Ok(text), _) => Ok(text.lines().map(str::to_owned).collect()),
-        (Err(_), None) => Ok(Vec::new()),
-        (Err(error), Some(data)) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(fail::impossible(format!("--data: {} cannot be read: {error}", data.join(FILE).display()))
-                .into())
-        }
-        (Err(_), Some(data)) => {
-            let data = kassa_terminal::shell::path(data);
-            Err(fail::impossible(format!(
-                "--data {data}: no cluster runs there\nstart it with `kassa up --data {data}`, or say where it is with --url"
-            ))
-            .into())
-        }
+/// The lines of [`FILE`], unless the user has given `urls`. A directory in which no cluster runs is an error only if the user has
+/// named it.
+fn known(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<String>> {
+    if !urls.is_empty() {
+        return Ok(Vec::new());
     }
+    let dir = data.unwrap_or(Path::new(DATA_DEFAULT));
+    let shown = kassa_terminal::shell::path(dir);
+    let why = match read_if_running(dir) {
+        Ok(Some(text)) => return Ok(text.lines().map(str::to_owned).collect()),
+        Ok(None) if data.is_none() => return Ok(Vec::new()),
+        Ok(None) => format!(
+            "--data {shown}: no cluster runs there\nstart it with `kassa up --data {shown}`, or say where it is with --url"
+        ),
+        Err(error) => format!(
+            "the data directory {shown} cannot be read: {error}\nrun this as its owner, or say where the cluster is with --url"
+        ),
+    };
+    Err(fail::impossible(why).into())
+}
+
+fn read_if_running(data: &Path) -> io::Result<Option<String>> {
+    let read = || {
+        // `kassa up` holds an exclusive lock. A shared one tells a starting `kassa up` that it only has to wait a moment.
+        match File::open(data)?.try_lock_shared() {
+            Ok(()) => Ok(None),
+            Err(TryLockError::WouldBlock) => fs::read_to_string(data.join(FILE)).map(Some),
+            Err(TryLockError::Error(error)) => Err(error),
+        }
+    };
+    read().or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(None) } else { Err(error) })
 }
 
 #[cfg(test)]
@@ -91,6 +110,9 @@ mod tests {
         assert!(error.contains("no cluster runs there"), "{error}");
         let pods = ["http://127.0.0.1:8100".to_owned(), "http://127.0.0.1:8101".to_owned()];
         write(data.path(), "http://127.0.0.1:7900", &pods).unwrap();
+        assert!(operators_of(&[]).is_err(), "nobody holds the lock");
+        let lock = File::open(data.path()).unwrap();
+        lock.lock().unwrap();
         assert_eq!(operators_of(&[]).unwrap(), pods);
         assert_eq!(operators_of(&["127.0.0.1:1".to_owned()]).unwrap(), ["http://127.0.0.1:1"]);
         assert_eq!(

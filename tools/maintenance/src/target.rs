@@ -108,7 +108,7 @@ fn take_directory(dir: &Path) -> io::Result<File> {
     if dir.is_file() {
         return Err(io::Error::other("this is a file, and a backup needs a directory"));
     }
-    kassa_storage::durable::create_dir_all(dir)?;
+    kassa_storage::durable::create_private_dir(dir)?;
     // A network file system locks only a file that is open for writing.
     let lock = File::options().create(true).append(true).open(dir.join(LOCK))?;
     match lock.try_lock() {
@@ -138,6 +138,12 @@ fn take_directory(dir: &Path) -> io::Result<File> {
         }
     }
     Ok(lock)
+}
+
+/// Creates the missing folders of the file `name` in `dir`. `object_store` would let every user enter them.
+fn create_folders(dir: &Path, name: &str) -> io::Result<()> {
+    let folders = name.match_indices('/').map(|(end, _)| dir.join(&name[..end]));
+    folders.filter(|it| !it.exists()).try_for_each(|it| kassa_storage::durable::create_private_dir(&it))
 }
 
 impl fmt::Display for Location {
@@ -294,6 +300,9 @@ impl Target for Store {
 
     async fn write(&self, name: &str, bytes: Bytes) -> Result<()> {
         self.check_mounted()?;
+        if let Location::Directory(dir) = &self.place {
+            create_folders(dir, name).map_err(|error| Error::Unavailable(format!("{name}: {error}")))?;
+        }
         self.put(name, bytes).await?;
         self.check_mounted()?;
         failpoint::hit("backup.file-written");

@@ -47,7 +47,8 @@ impl Cursors {
     pub fn open(directory: &Path, start: Option<&Position>) -> anyhow::Result<Self> {
         let shown = directory.display();
         let unusable = || format!("the state directory {shown} cannot be used");
-        let lock = durable::create_dir_all(directory).and_then(|()| File::create(directory.join(LOCK_FILE)));
+        let lock =
+            durable::create_private_dir(directory).and_then(|()| File::create(directory.join(LOCK_FILE)));
         let lock = lock.with_context(unusable)?;
         match lock.try_lock() {
             Ok(()) => {}

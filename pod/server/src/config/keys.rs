@@ -69,8 +69,8 @@ pub struct Config {
     /// Lets the pod listen beyond loopback without tokens. Everyone who can reach the pod may then call every route
     #[arg(long = "api.open", default_value = "false", action = ArgAction::Set, value_parser = boolean)]
     pub open: bool,
-    /// Extra host names that the operators' port accepts, separated by commas. IP addresses, localhost and the names in `peers`
-    /// are always accepted
+    /// Extra names that the operators' port accepts in `Host`, as does the shops' port without tokens. IP addresses, localhost
+    /// and the names in `peers` are always accepted
     #[arg(long = "api.hosts", value_parser = names)]
     pub hosts: Option<String>,
 

@@ -2,8 +2,7 @@
 //! needed right.
 //!
 //! Any web page can make a browser send requests to this port, even on a private network. The browser names that page in
-//! `Origin`, so a foreign `Origin` is refused. A page can appear to have the same origin by making its own host name resolve to
-//! this port's address (DNS rebinding). `Host` then has the page's name, so an unknown `Host` is refused too.
+//! `Origin`, so a foreign `Origin` is refused. An unknown `Host` is refused too, against DNS rebinding: see [`hosts`].
 //!
 //! A proxy puts the pod's address into `Host`, so the console's own `Origin` no longer matches. The console's requests then
 //! pass with either of two headers, which no foreign page can send:
@@ -25,10 +24,9 @@ use hyper::{HeaderMap, Request};
 use hyper_util::service::TowerToHyperService;
 use kassa_api::access::{Gate, Right};
 use kassa_api::health;
+use kassa_api::hosts::{self, Hosts};
 use kassa_api::problem::{Code, Problem};
 use kassa_api::server::Service;
-use std::net::IpAddr;
-use std::sync::Arc;
 
 /// The content security policy: no resources from other origins, no injected scripts, and no framing. The hash allows the one
 /// inline script in `pod/console/index.html`.
@@ -44,8 +42,7 @@ const LACKS_RIGHT: &str = r#"Bearer realm="kassa", error="insufficient_scope""#;
 #[derive(Clone, Debug)]
 pub struct Guard {
     gate: Gate,
-    /// The host names that are accepted in `Host`, besides `localhost` and IP addresses.
-    hosts: Arc<[String]>,
+    hosts: Hosts,
 }
 
 /// An HTTP service that passes a request to the router only if the [`Guard`] accepts the request's origin and token.
@@ -55,7 +52,7 @@ pub struct Guarded(Guard, TowerToHyperService<Router>);
 impl Guard {
     #[must_use]
     pub fn new(gate: Gate, hosts: Vec<String>) -> Self {
-        Self { gate, hosts: hosts.into() }
+        Self { gate, hosts: Hosts::new(hosts) }
     }
 
     /// Puts all `routes` behind this guard. Safe methods such as GET need the right `read`, and all others need `operate`. The
@@ -103,11 +100,7 @@ impl Guard {
     fn check_host(&self, headers: &HeaderMap) -> Result<Authority, String> {
         let host = headers.get(HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
         let name = host.as_ref().map_or("", Authority::host).to_owned();
-        host.filter(|_| self.is_own(&name)).ok_or_else(|| {
-            format!(
-                "the header `Host` does not name this port: use its IP address or `localhost`, or add \"{name}\" to `api.hosts`"
-            )
-        })
+        host.filter(|_| self.hosts.is_own(&name)).ok_or_else(|| hosts::refusal(&name))
     }
 
     fn check_sender(&self, headers: &HeaderMap) -> Result<(), String> {
@@ -120,7 +113,7 @@ impl Guard {
                 Some(page) if page == host => {}
                 Some(page) if headers.contains_key(CONSOLE) => {
                     let name = page.host();
-                    if !self.is_own(name) {
+                    if !self.hosts.is_own(name) {
                         return Err(format!(
                             "this page is at \"{name}\", which the pod does not know: if that is your proxy, add the name to \
                              `api.hosts`"
@@ -136,12 +129,6 @@ impl Guard {
             }
         }
         Ok(())
-    }
-
-    fn is_own(&self, name: &str) -> bool {
-        let mut names = self.hosts.iter().map(String::as_str).chain(["localhost"]);
-        name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-            || names.any(|own| own.eq_ignore_ascii_case(name))
     }
 }
 

@@ -29,7 +29,7 @@ impl OpenDirectory {
         let data = &config.data;
         let shown = data.display();
         let io = |error: std::io::Error| advice::of_io(data, &error);
-        kassa_storage::durable::create_dir_all(data).map_err(io)?;
+        kassa_storage::durable::create_private_dir(data).map_err(io)?;
         let lock = File::open(data).map_err(io)?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
             if error == rustix::io::Errno::WOULDBLOCK {

@@ -1,27 +1,31 @@
 //! The data directory of `kassa up`: its marker file, its lock, and the cluster's size.
 //!
 //! The marker `cluster.toml` shows that kassa made the directory. The marker also records how many pods formed the cluster, and
-//! how many of them held each module, and whether the cluster is only a test's. The lock is on the directory itself, and is released
-//! when its process ends.
+//! how many of them held each module, and whether the cluster is still forming, or is only a test's. The lock is on the directory
+//! itself, and is released when its process ends.
 
 use crate::data::{self, LAYOUT as MARKER, is_half_converted, is_number, is_pod_name, stopped};
 use anyhow::Context;
 use clap::Args;
+use kassa_client::place;
 use kassa_server::config::Config;
 use kassa_storage::{durable, junk_files};
 use kassa_supervisor::files::{BEING_WRITTEN, write_whole};
 use kassa_terminal::{fail, shell};
-use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 /// The text with which the marker file `cluster.toml` begins.
 const MADE_BY: &str = "# Made by `kassa up`";
 /// The last line of the marker of a test's cluster. Every release's `kassa up` writes the marker anew, and so removes this line.
 const OF_A_TEST: &str = "# A cluster of `kassa torture` or `kassa compare`, which may delete it.\n";
+/// The last line of the marker until the cluster has formed. Without this line, empty pods may be mount points that lack their
+/// disks. Older releases ignore the line, and remove it.
+const FORMING: &str = "forming = true\n";
 /// The subdirectory that takes the directories of [`move_aside`].
 const MOVED_ASIDE: &str = "kept-pods";
 /// The other names that kassa creates in the data directory, besides the marker and the pods.
@@ -33,6 +37,9 @@ pub const KEPT: &str = "e732328";
 pub const PODS_DEFAULT: u16 = 3;
 /// The most pods on one machine. With more, a test would measure the machine and not the cluster.
 pub const PODS_MAX: u16 = 16;
+/// How long [`lock`] waits for shared locks. Those of kassa's commands last for two system calls.
+const PROBE_WAIT: Duration = Duration::from_secs(10);
+const PROBE_POLL: Duration = Duration::from_millis(2);
 
 /// The size of a cluster, from the command line or from the data directory's `cluster.toml`.
 #[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,7 +106,7 @@ impl Size {
             let has = scaled.as_ref().map_err(|error| fail::impossible(format!("{error:#}")))?[at];
             if wanted != has {
                 return Err(fail::usage(format!(
-                    "{what}{wanted} pods: the cluster in {} has {what}{has}\nleave that out and change it with `kassa scale`, start anew with --fresh, or choose another --data",
+                    "{what}{wanted} pods: the cluster in {} has {what}{has}\nleave that out and change it with `kassa scale`, or choose another --data",
                     data.display()
                 ))
                 .into());
@@ -109,7 +116,8 @@ impl Size {
     }
 }
 
-/// Locks an existing directory, and returns its absolute path with the lock.
+/// Locks an existing directory, and returns its absolute path with the lock. Deletes the URLs that an earlier run has left,
+/// which other commands would trust from now on.
 ///
 /// # Errors
 /// If the directory is in use, or cannot be read.
@@ -117,11 +125,22 @@ pub fn lock(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let shown = path.display();
     let path = path.canonicalize().with_context(|| format!("cannot find the data directory {shown}"))?;
     let lock = File::open(&path).with_context(|| format!("cannot open the data directory {shown}"))?;
-    flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
-        fail::impossible(format!(
-            "another `kassa up` is running on {shown}\nstop it first, or choose another directory with --data"
-        ))
-    })?;
+    let until = Instant::now() + PROBE_WAIT;
+    while lock.try_lock().is_err() {
+        // A command that looks for a running cluster holds a shared lock for a moment.
+        let is_probed = lock.try_lock_shared().is_ok() && lock.unlock().is_ok();
+        if !is_probed || Instant::now() > until {
+            let user = if is_probed { "process has a lock" } else { "`kassa up` is running" };
+            return Err(fail::impossible(format!(
+                "another {user} on {shown}\nstop it first, or choose another directory with --data"
+            ))
+            .into());
+        }
+        std::thread::sleep(PROBE_POLL);
+    }
+    if is_of_up(&path) {
+        place::remove(&path);
+    }
     Ok((path, lock))
 }
 
@@ -132,7 +151,7 @@ pub fn lock(path: &Path) -> anyhow::Result<(PathBuf, File)> {
 pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let shown = path.display();
     check_is_text(path)?;
-    durable::create_dir_all(path).with_context(|| format!("cannot make the data directory {shown}"))?;
+    durable::create_private_dir(path).with_context(|| format!("cannot make the data directory {shown}"))?;
     let (path, lock) = lock(path)?;
     let marker = path.join(MARKER);
     let entries = junk_files::entries(&path).with_context(|| format!("cannot read {shown}"))?;
@@ -171,18 +190,47 @@ fn check_is_text(path: &Path) -> anyhow::Result<()> {
 
 /// Writes `cluster.toml`, which marks the directory as kassa's and records the cluster's `size`. [`take`] must have locked
 /// the directory. With `fresh`, empties the directory first. Otherwise deletes only the rest of any pod whose deletion was
-/// interrupted.
+/// interrupted. Returns whether the cluster has yet to form.
 ///
 /// # Errors
 /// If emptying would delete a file that is not kassa's, or if the directory cannot be written.
-pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<()> {
+pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<bool> {
     if fresh {
         clear(path)?;
     }
     for pod in (0..PODS_MAX).map(|pod| path.join(format!("pod-{pod}"))) {
         data::finish_removal(&pod).with_context(|| format!("cannot finish deleting {}", pod.display()))?;
     }
-    write_whole(&path.join(MARKER), &size.marker()?)
+    let is_forming = fresh || !(is_marked_formed(path)? || has_data(path));
+    write_whole(&path.join(MARKER), &(size.marker()? + if is_forming { FORMING } else { "" }))?;
+    Ok(is_forming)
+}
+
+/// Records that the cluster in `path` has formed.
+///
+/// # Errors
+/// If the marker cannot be read or written.
+pub fn mark_formed(path: &Path) -> anyhow::Result<()> {
+    let marker = path.join(MARKER);
+    let text =
+        std::fs::read_to_string(&marker).with_context(|| format!("cannot read {}", marker.display()))?;
+    write_whole(&marker, &text.replace(FORMING, ""))
+}
+
+/// Whether `path` has a marker, by which a cluster has formed there.
+///
+/// # Errors
+/// If the marker cannot be read.
+pub fn is_marked_formed(path: &Path) -> anyhow::Result<bool> {
+    let marker = path.join(MARKER);
+    let read = || io::Result::Ok(is_marker(&marker)? && !std::fs::read_to_string(&marker)?.contains(FORMING));
+    read().with_context(|| format!("cannot read {}", marker.display()))
+}
+
+/// Whether some pod in the data directory `path` [has data](data::has_data).
+#[must_use]
+pub fn has_data(path: &Path) -> bool {
+    (0..PODS_MAX).any(|pod| data::has_data(&path.join(format!("pod-{pod}"))))
 }
 
 /// The directory in which a test may run instead of `path`. That is `path` itself, unless `path` may hold a shop. Then it is a
@@ -212,8 +260,12 @@ pub fn begin_test(path: &Path, size: Size) -> anyhow::Result<()> {
     write_whole(&path.join(MARKER), &(size.marker()? + OF_A_TEST))
 }
 
+fn is_of_up(path: &Path) -> bool {
+    is_half_converted(path) || is_marker(&path.join(MARKER)).unwrap_or(false)
+}
+
 fn may_hold_shop(path: &Path) -> bool {
-    is_half_converted(path) || (is_marker(&path.join(MARKER)).unwrap_or(false) && !is_of_test(path))
+    is_of_up(path) && !is_of_test(path)
 }
 
 fn is_of_test(path: &Path) -> bool {
@@ -232,7 +284,7 @@ pub fn pod(path: &Path, number: u8) -> PathBuf {
 /// If the file system refuses, as it does for a mount point.
 pub fn move_aside(path: &Path, number: u8) -> io::Result<PathBuf> {
     let folder = path.join(MOVED_ASIDE);
-    durable::create_dir_all(&folder)?;
+    durable::create_private_dir(&folder)?;
     let aside = unused_name(pod(&folder, number));
     durable::rename(&pod(path, number), &aside).map(|()| aside)
 }

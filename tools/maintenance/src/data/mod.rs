@@ -17,6 +17,7 @@ pub mod stopped;
 pub mod volume;
 pub mod workspace;
 
+use kassa_fabric::identity::Identity;
 use kassa_runtime::split_brain;
 use kassa_runtime::stores::NAMES;
 use kassa_storage::{COPY_PREFIX, durable, junk_files};
@@ -110,6 +111,16 @@ pub fn next_step(dir: &Path) -> String {
 pub fn is_pod(dir: &Path) -> bool {
     let has_store = || NAMES.iter().any(|name| dir.join(name).exists());
     dir.join(IDENTITY).exists() || (has_store() && !dir.join(DELETED).exists())
+}
+
+/// Whether the pod in `dir` has joined a cluster, or may have: a damaged identity counts, and so do stores without an identity.
+pub fn has_data(dir: &Path) -> bool {
+    let is_filled = |name: &&str| junk_files::entries(&dir.join(name)).is_ok_and(|files| !files.is_empty());
+    match Identity::read(dir) {
+        Ok(Some(identity)) => identity.formed.is_some(),
+        Ok(None) => is_pod(dir) && NAMES.iter().any(is_filled),
+        Err(_) => true,
+    }
 }
 
 /// Whether `kassa up` was interrupted while it exchanged the old pods in `dir` for converted ones.

@@ -9,7 +9,7 @@ use kassa_node::log::{Logged, STORES};
 use kassa_node::store_of;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_runtime::stores::{JOURNAL, number};
-use kassa_storage::{Builder, CommitError, Log, OpenError, Options};
+use kassa_storage::{Builder, CommitError, Log, OpenError, Options, durable};
 use kassa_terminal::exit::fail_stop;
 use kassa_terminal::fail::{self, Failure};
 use std::collections::BTreeMap;
@@ -37,7 +37,7 @@ impl NewPod {
     /// If the disk fails or is full.
     pub fn create(data: &Path, pod: PodId, pods_at_once: usize) -> anyhow::Result<Self> {
         let dir = data.join(format!("pod-{}", pod.0));
-        std::fs::create_dir(&dir).with_context(|| format!("{} cannot be made", dir.display()))?;
+        durable::create_private_dir(&dir).with_context(|| format!("{} cannot be made", dir.display()))?;
         let mut stores = BTreeMap::new();
         for module in STORES {
             // A store's memtable size is fixed at creation, so choose the size that a running pod would choose.

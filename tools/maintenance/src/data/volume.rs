@@ -30,7 +30,7 @@ impl Volume {
     /// If the directory is in use, or holds a pod of another cluster.
     pub fn take(dir: &Path, cluster: &str) -> anyhow::Result<Self> {
         let shown = dir.display();
-        let lock = durable::create_dir_all(dir)
+        let lock = durable::create_private_dir(dir)
             .and_then(|()| File::open(dir))
             .with_context(|| format!("{shown} cannot be made"))?;
         lock.try_lock().map_err(|_| {

@@ -85,7 +85,7 @@ impl Workspace {
 
     fn take(dir: PathBuf, mut in_use: MutexGuard<'_, BTreeSet<PathBuf>>) -> anyhow::Result<Self> {
         let shown = dir.display().to_string();
-        let lock = match durable::create_dir_all(&dir).and_then(|()| lock(&dir)) {
+        let lock = match durable::create_private_dir(&dir).and_then(|()| lock(&dir)) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 return Err(fail::impossible(format!(
                     "{shown} is in use by another process: wait for that one"
@@ -94,16 +94,11 @@ impl Workspace {
             }
             lock => lock.with_context(|| format!("{shown} cannot be made"))?,
         };
-        // Make the workspace private to its owner. The result inside keeps the default permissions. Errors are ignored,
-        // because some file systems have no permissions.
-        let _ = lock
-            .metadata()
-            .and_then(|it| lock.set_permissions(Permissions::from_mode(it.permissions().mode() & !0o077)));
         in_use.insert(dir.clone());
         drop(in_use);
         let workspace = Self { dir, is_kept: false, _lock: lock };
         for part in [workspace.output(), workspace.copies()] {
-            let made = remove(&part).and_then(|()| fs::create_dir(&part));
+            let made = remove(&part).and_then(|()| durable::create_private_dir(&part));
             made.with_context(|| format!("{} cannot be made", part.display()))?;
         }
         Ok(workspace)

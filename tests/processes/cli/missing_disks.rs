@@ -1,0 +1,128 @@
+//! `kassa up` forms a cluster only once in a data directory, so disks that are not mounted never become an empty shop.
+
+use super::kept_shop::{balance, give_credit, up, up_command};
+use kassa_testkit::{Process, Up, ask, eventually, heavy_turn, kill, ports_of_up, read, scratch};
+use rustix::process::Signal;
+use std::fs;
+use std::ops::Range;
+use std::path::Path;
+
+/// Leaves empty mount points.
+fn unmount(data: &Path, pods: Range<u16>) {
+    for pod in pods {
+        let point = data.join(format!("pod-{pod}"));
+        fs::rename(&point, data.with_file_name(format!("disk-{pod}"))).unwrap();
+        fs::create_dir_all(point.join("lost+found")).unwrap();
+    }
+}
+
+fn mount(data: &Path, pods: Range<u16>) {
+    for pod in pods {
+        let point = data.join(format!("pod-{pod}"));
+        fs::remove_dir_all(&point).unwrap();
+        fs::rename(data.with_file_name(format!("disk-{pod}")), point).unwrap();
+    }
+}
+
+#[track_caller]
+fn assert_refused(data: &Path, flags: &[&str]) {
+    let (code, lines) = Process::start_parent(up_command(data, flags), 0).wait();
+    assert_eq!((code, lines.len()), (Some(3), 2), "{lines:#?}");
+    assert!(lines[0].contains("mount the pods' disks") && !lines[0].contains("--fresh"), "{lines:#?}");
+    assert!(lines[1].contains("--fresh"), "{lines:#?}");
+}
+
+fn wait_for_reason(port: u16, reason: &str) {
+    eventually(reason, || {
+        ask(port, "GET", "/readyz").is_some_and(|(status, body)| status == 503 && body.contains(reason))
+    });
+}
+
+#[test]
+fn up_refuses_if_no_pod_has_data_until_the_disks_are_back_or_it_is_told_to_begin_anew() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let data = dir.path().join("data");
+    let mut shop = up(&data, &[]);
+    give_credit(shop.port, "anna");
+    shop.process.kill();
+    eventually("its pods have ended", || (0..3).all(|pod| ask(shop.port + pod, "GET", "/healthz").is_none()));
+
+    unmount(&data, 0..3);
+    assert_refused(&data, &[]);
+    assert_refused(&data, &["--pods=5"]);
+    assert_eq!(data.join("pod-0").read_dir().unwrap().count(), 1, "nothing is written to a mount point");
+    mount(&data, 0..3);
+    assert_eq!(balance(up(&data, &[]).port, "anna"), "100");
+
+    unmount(&data, 0..3);
+    let fresh = up(&data, &["--fresh"]);
+    assert_eq!(ask(fresh.port, "GET", "/v1/customers/anna").unwrap().0, 404);
+}
+
+#[test]
+fn an_empty_founder_forms_no_cluster_beside_the_pods_that_were_added() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let data = dir.path().join("data");
+    let shop = up(&data, &[]);
+    shop.operate(&["scale", "4", "--wait"]);
+    shop.stop();
+    unmount(&data, 0..3);
+    // Pod 3 refuses this, and so cannot tell the founders of their cluster.
+    fs::write(data.join("pod-3/identity"), "damaged").unwrap();
+
+    let waiting = Process::start_parent(up_command(&data, &[]), 0);
+    (0..3).for_each(|pod| wait_for_reason(ports_of_up() + pod, "`cluster.join_only` forbids a new one"));
+    waiting.wait_line("is not ready yet");
+    assert_eq!(waiting.lines_with("--fresh"), 0, "{:#?}", waiting.lines());
+}
+
+#[test]
+fn a_pod_that_restarts_without_its_disk_waits_also_in_the_first_run() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let data = dir.path().join("data");
+    let shop = up(&data, &["--pods=1"]);
+    let pod = shop.pod_pid(0).unwrap();
+    kill(pod, Signal::STOP);
+    unmount(&data, 0..1);
+    kill(pod, Signal::KILL);
+    wait_for_reason(shop.port, "`cluster.join_only` forbids a new one");
+    shop.stop();
+    assert_refused(&data, &[]);
+}
+
+#[test]
+fn one_lost_disk_is_replaced() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let data = dir.path().join("data");
+    let shop = up(&data, &[]);
+    give_credit(shop.port, "anna");
+    shop.stop();
+    unmount(&data, 0..1);
+
+    let port = ports_of_up();
+    let shop = Up { process: Process::start_parent(up_command(&data, &[]), port), data, port, shop: port };
+    wait_for_reason(port, "kassa replace --pod 0");
+    eventually("the other pods sell", || {
+        ask(port + 1, "GET", "/v1/customers/anna").is_some_and(|it| it.0 == 200)
+    });
+    shop.operate(&["replace", "--pod=0"]);
+    shop.process.wait_line("kassa is ready");
+    assert_eq!(balance(port, "anna"), "100");
+    assert_eq!(shop.process.lines_with("--fresh"), 0);
+}
+
+#[test]
+fn a_first_start_that_has_failed_is_repeated_without_a_flag() {
+    if !cfg!(debug_assertions) {
+        return;
+    }
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let data = dir.path().join("data");
+    let mut failing = up_command(&data, &[]);
+    failing.arg("--no-restart").env("KASSA_FAILPOINT", "start.opened");
+    assert_eq!(Process::start_parent(failing, 0).wait().0, Some(3));
+    assert!(data.join("pod-0/identity").exists() && read(&data.join("cluster.toml")).contains("forming"));
+
+    give_credit(up(&data, &[]).port, "anna");
+    assert!(!read(&data.join("cluster.toml")).contains("forming"));
+}

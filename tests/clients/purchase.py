@@ -32,7 +32,7 @@ def call(operation, *path, gives, **arguments):
 
 def refund(ref, refund_id, gives):
     line = models.RefundLine(sku=sku, quantity=2, restock=True)
-    body = models.NewRefund(lines=[line], reason="test")
+    body = models.NewRefund(lines=[line], amount="2469134.246913578024691356", reason="test")
     return call(refund_order_by_ref, ref, refund_id, body=body, gives=gives)
 
 

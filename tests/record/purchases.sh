@@ -51,7 +51,7 @@ trade() {
   v1_again 200 PUT $ann/adjustments/gift '{"delta": "500.000000000000000001", "reason": "gift"}'
   v1_again 200 PUT $ann/orders/wallet "{$mugs, \"payment\": \"wallet\", \"discount\": \"0.75\"}"
   v1_again 409 PUT $ann/orders/wallet "{$mugs, \"payment\": \"wallet\"}"
-  v1_again 200 PUT $ann/orders/wallet/refunds/1 '{"lines": [{"line": 0, "quantity": 1, "restock": true}], "reason": "returned"}'
+  v1_again 200 PUT $ann/orders/wallet/refunds/1 '{"lines": [{"line": 0, "quantity": 1, "restock": true}], "amount": "7", "reason": "returned"}'
   v1_again 200 PUT $ann/orders/card '{"lines": [{"sku": "POST", "quantity": 1, "unit_price": "4.95", "stock": false}], "payment": "external"}'
   for order in captured released; do
     v1_again 200 PUT $ann/orders/$order "{$mugs, \"payment\": \"external\", \"hold_seconds\": 900}"

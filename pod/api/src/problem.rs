@@ -103,6 +103,7 @@ codes! {
     ShipmentNotFound = NOT_FOUND, "shipment_not_found", "No such shipment";
     ShipmentVoided = CONFLICT, "shipment_voided", "Shipment voided";
     AlreadyReturned = CONFLICT, "already_returned", "Units already returned";
+    AmountNeeded = CONFLICT, "amount_needed", "Refund needs an amount";
 }
 
 impl Code {

@@ -2,7 +2,7 @@
 
 use super::problem::{Code, Problem};
 use super::{HEADERS_BYTES_MAX, HEADERS_MAX, URI_BYTES_MAX};
-use hyper::header::HOST;
+use hyper::header::{HOST, IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE};
 use hyper::http::request::Parts;
 use hyper::http::uri::Authority;
 use hyper::{HeaderMap, Uri, Version};
@@ -14,12 +14,29 @@ const PROXY_HEADERS: [&str; 4] = ["host", "connection", "kassa-request-id", "ide
 /// Validates a request's head, which is its request line and headers. Returns its `Host`, which HTTP/1.0 may leave out.
 ///
 /// # Errors
-/// If the head is too large, or has an invalid `Host` or path.
+/// If the head is too large, has an invalid `Host` or path, or makes a write conditional.
 pub fn check(head: &Parts) -> Result<Option<Authority>, Problem> {
     check_sizes(&head.uri, &head.headers)?;
     let host = check_host(head.version, &head.headers)?;
     check_path(head.uri.path())?;
+    check_preconditions(head)?;
     Ok(host)
+}
+
+/// Refuses a write with a precondition (RFC 9110, section 13.1). kassa has no entity tags and no dates to compare, and the
+/// client would take its unguarded write for a guarded one.
+fn check_preconditions(head: &Parts) -> Result<(), Problem> {
+    let is_write = || !head.method.is_safe() && !head.uri.path().starts_with("/payment/status/");
+    match head.headers.keys().find(|name| [IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE].contains(name)) {
+        Some(name) if is_write() => Err(Problem::new(
+            Code::BadRequest,
+            format!(
+                "kassa cannot check the header `{name}`: leave it out. To guard a write under /v1, send the item's or the \
+                 order's `version` as `if_version` in the body, or 0 for an item that must be new"
+            ),
+        )),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Requires one valid `Host` header (RFC 9112, section 3.2).

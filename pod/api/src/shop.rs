@@ -17,6 +17,7 @@ use kassa_node::Reply;
 use kassa_runtime::Handle;
 use kassa_runtime::failpoint;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::Semaphore;
 
 /// The most requests that read the ledger at a time.
@@ -111,15 +112,22 @@ impl Shop {
     }
 
     /// Runs independent operations concurrently. They pass the concurrency limit together, or none starts.
-    pub(super) async fn ask_all(
+    pub(super) fn ask_all(
         &self,
         requests: Vec<Request>,
+    ) -> impl Future<Output = Result<Vec<Result<Answer, Refusal>>, Problem>> {
+        self.ask_all_within(requests, || REQUEST_WAIT)
+    }
+
+    /// Like [`Self::ask_all`]. `wait` gives the time-out, once the operations have passed the concurrency limit.
+    pub(super) async fn ask_all_within(
+        &self,
+        requests: Vec<Request>,
+        wait: impl Fn() -> Duration,
     ) -> Result<Vec<Result<Answer, Refusal>>, Problem> {
         let (count, is_read) = (requests.len(), requests.iter().all(|request| request.op.is_read()));
-        let served = self
-            .limit
-            .serve_all(requests.into_iter().map(|request| self.handle.ask(request, REQUEST_WAIT)))
-            .await;
+        let served =
+            self.limit.serve_all(requests.into_iter().map(|request| self.handle.ask(request, wait()))).await;
         (0..count).for_each(|n| self.before_answer(served.as_ref().map(|outcomes| &outcomes[n])));
         // A read changes nothing, so a time-out is reported as 503 ("nothing was done") instead of 504 ("outcome unknown").
         let of_read = |problem: Problem| {

@@ -17,7 +17,8 @@ use std::task::Poll;
 
 pub struct Pod {
     pub front: Front,
-    events: Receiver<Event>,
+    pub handle: Handle,
+    pub events: Receiver<Event>,
 }
 
 /// The response to a request, and the operation that the request caused.
@@ -33,8 +34,8 @@ impl Pod {
     pub fn start() -> Self {
         let (handle, events) = Handle::channel(1, Clock::start());
         handle.readiness().open();
-        let shop = Arc::new(Shop::new(handle, &Limits::default(), Gate::OPEN));
-        Self { front: Front::new(shop), events }
+        let shop = Arc::new(Shop::new(handle.clone(), &Limits::default(), Gate::OPEN));
+        Self { front: Front::new(shop), handle, events }
     }
 
     /// Sends a request to the routes. If the request reaches the event loop, its operation is answered with `outcome`.

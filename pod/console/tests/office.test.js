@@ -185,7 +185,7 @@ test("the office warns of a refunded gift card, an earlier reduction, and the re
   await review({ "Units of gift": "0", Amount: "7" });
   await shows(page, "#dialog-title", "refund €7.00?");
   await hasNoWarning();
-  await v1("items/rulse", { for_sale: false });
+  await v1("items/rulse", { for_sale: false, if_version: 0 });
   await open("items/rulse");
   await shows(page, "#view .warn", "A recall of a mistyped SKU creates such an item");
 });

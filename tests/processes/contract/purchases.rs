@@ -22,7 +22,7 @@ fn an_order_keeps_its_prices_and_is_refunded_once_up_to_its_total() {
     let refund = |id: &str, body: &Value| {
         send("PUT", &format!("orders/{}/refunds/{id}", placed["ref"].as_str().unwrap()), body)
     };
-    let returned = json!({"lines": [{"sku": sku, "quantity": 3, "restock": true}], "reason": "too small"});
+    let returned = json!({"lines": [{"sku": sku, "quantity": 3, "restock": true}], "amount": "7.5", "reason": "too small"});
     for _ in 0..2 {
         assert_eq!(json_of(&refund("a", &returned), 200)["refunded"], "7.5");
     }

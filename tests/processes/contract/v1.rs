@@ -8,9 +8,23 @@ use rand::RngExt;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 
-pub fn send_over(mut conn: Conn, method: &str, path: &str, body: &str) -> Response {
+pub fn send_over(conn: Conn, method: &str, path: &str, body: &str) -> Response {
+    exchange(conn, "", method, path, body)
+}
+
+/// Sends one attempt with a further header.
+pub fn send_with(front: SocketAddr, header: &str, method: &str, path: &str, body: &Value) -> Response {
+    exchange(Conn::open(front), &format!("{header}\r\n"), method, path, &text_of(body))
+}
+
+fn text_of(body: &Value) -> String {
+    if body.is_null() { String::new() } else { body.to_string() }
+}
+
+fn exchange(mut conn: Conn, headers: &str, method: &str, path: &str, body: &str) -> Response {
+    let length = body.len();
     let head =
-        format!("{method} /v1/{path} HTTP/1.1\r\nHost: kassa\r\nContent-Length: {}\r\n\r\n", body.len());
+        format!("{method} /v1/{path} HTTP/1.1\r\nHost: kassa\r\n{headers}Content-Length: {length}\r\n\r\n");
     conn.send(&[head.as_bytes(), body.as_bytes()].concat());
     let response = conn.response(true).unwrap();
     response.check(None, true);
@@ -18,7 +32,7 @@ pub fn send_over(mut conn: Conn, method: &str, path: &str, body: &str) -> Respon
 }
 
 pub fn send(method: &str, path: &str, body: &Value) -> Response {
-    send_text(method, path, &if body.is_null() { String::new() } else { body.to_string() })
+    send_text(method, path, &text_of(body))
 }
 
 /// A long request may outlast the attempts of nginx on a busy machine. It is then repeated, as a shop does.

@@ -21,6 +21,7 @@ fn new_fields_wait_for_the_upgrade_and_then_work_on_old_holds() {
     let hold = json!({"lines": [{"sku": holds["sku"], "quantity": 1}], "payment": "external", "hold_seconds": 6_000});
     let held = cluster.gives("PUT", "customers/new/orders/1", hold, json!({"state": "held"}));
     new_fields_need_an_upgrade(&cluster);
+    default_refunds_are_checked(&cluster);
 
     cluster.up.operate(&["upgrade", "--yes"]);
     purchases::requests_get_their_answers(&cluster);
@@ -70,9 +71,27 @@ fn new_fields_need_an_upgrade(cluster: &Cluster) {
             is_refused(method, path, body);
         }
     }
+    is_refused("POST", "items", json!({"rows": [{"sku": "MUG", "adjustment": stock_rows["rows"][0]["adjustment"]}]}));
     is_refused("PUT", "customers/ann/orders/card/shipments/new", json!({}));
     is_refused("POST", "customers/new/orders/1/extend", json!({"expires_at": "2026-03-01T09:30:00Z"}));
     is_refused("GET", "items/MUG/entries?location=a", json!({}));
+}
+
+/// The release has refunded one of three discounted mugs at its full price. At its level, an order takes no `if_version`.
+fn default_refunds_are_checked(cluster: &Cluster) {
+    let mugs = |quantity| json!({"lines": [{"line": 0, "quantity": quantity, "restock": true}], "reason": "returned"});
+    cluster.gives("PUT", "customers/ann/orders/wallet/refunds/1", mugs(1), json!({"refunded": "7.25"}));
+    cluster.gives("PUT", "customers/ann/orders/wallet/refunds/2", mugs(1), json!({"code": "amount_needed"}));
+    cluster.gives(
+        "PUT",
+        "customers/ann/orders/wallet/refunds/2",
+        mugs(3),
+        json!({"code": "refund_exceeds_order"}),
+    );
+    let lines = json!([{"sku": "fee", "quantity": 2, "unit_price": "10", "stock": false}]);
+    let purchase = json!({"lines": lines, "discount": "10", "payment": "external"});
+    cluster.gives("PUT", "customers/new/orders/fees", purchase, json!({"total": "10"}));
+    cluster.gives("PUT", "customers/new/orders/fees/refunds/1", mugs(2), json!({"refunded": "10"}));
 }
 
 impl Cluster<'_> {

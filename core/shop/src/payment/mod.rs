@@ -51,6 +51,7 @@ pub use queries::Query;
 pub use records::{
     CartPayments, CartRef, KeyAnswer, KeyEntry, User, cart_of_key, cart_payments, is_overwritten,
 };
+pub use refunds::refunded_lines;
 
 use super::batch::{BATCHES, BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};

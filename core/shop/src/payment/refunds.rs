@@ -59,8 +59,7 @@ impl Payments {
         if is_full && !cancels_rest {
             return Err(Declined::TooManyRefunds.into());
         }
-        let lines = if cancels_rest { unshipped_lines(order) } else { named_lines(order, asked) };
-        let lines = lines.map_err(|why| orders::declined(order, why))?;
+        let lines = refunded_lines(order, asked).map_err(|why| orders::declined(order, why))?;
         let (amount, tax) = amount_and_tax(order, &lines, asked, rule)?;
         check_settlement(order, asked)?;
         let refund = Refund {
@@ -81,6 +80,14 @@ impl Payments {
         User::kept(self.user(view, customer)).check_room(view, customer, credit, Income::Refund)?;
         Ok(self.decide(view, &record, OrderEvent::Refunded(refund)))
     }
+}
+
+/// The units that a new refund is for, each with the index of its line.
+///
+/// # Errors
+/// If the order lacks a line, or has too few units to cancel or to take back.
+pub fn refunded_lines(order: &Order, asked: &RefundRequest) -> Result<Vec<(usize, Returned)>, Declined> {
+    if asked.unshipped && asked.lines.is_empty() { unshipped_lines(order) } else { named_lines(order, asked) }
 }
 
 /// The lines of a refund that cancels the rest of an order: all units that wait to be shipped. If nothing has been

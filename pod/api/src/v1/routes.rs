@@ -7,30 +7,29 @@ use super::bodies::items::{ItemRows, NewPrice, StockAdjustment};
 use super::bodies::orders::{Capture, Extension, Refund, Shipment};
 use super::bodies::purchases::{Purchase, Purchases};
 use super::bodies::{Body, Bulk, NoFields};
-use super::json;
 use super::lists::Taken;
 use super::path_ids::PathIds;
-use super::pod::{Pod, check_ledger};
+use super::pod::check_ledger;
 use super::query::Query;
+use super::{checks, json, large_orders};
 use crate::access::Right::{self, Warehouse};
 use crate::body::Received;
 use crate::document::{Document, Operation};
 use crate::key::Key;
 use crate::level::check_level;
+use crate::outcome;
 use crate::problem::Code::{self, *};
 use crate::problem::Problem;
 use crate::shop::Shop;
-use crate::{REQUEST_WAIT, outcome};
 use axum::Router;
 use axum::extract::{RawQuery, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, on};
-use kassa_books::pages;
 use kassa_books::shapes::{Customer, Entry, Item, Order};
 use kassa_contract::level::Level;
 use kassa_contract::orders::Actor;
-use kassa_contract::request::{Answer, ItemId, Op, RequestId, UserId};
-use kassa_contract::v1::{V1Answer, V1Op};
+use kassa_contract::request::{ItemId, Op, RequestId, UserId};
+use kassa_contract::v1::V1Op;
 use std::sync::Arc;
 use utoipa::openapi::HttpMethod::{self, Get, Post, Put};
 
@@ -67,9 +66,9 @@ impl Routes<'_> {
     #[rustfmt::skip]
     pub fn add_all(&mut self) {
         let (item, customer) = (|it: &PathIds| ItemId(it.account()), |it: &PathIds| UserId(it.account()));
-        self.write(Put, "/v1/items/{sku}", "put_item", |it, body: NewPrice| body.check(it.account(), "").map(V1Op::PutItem))
+        self.write(Put, "/v1/items/{sku}", "put_item", |it, body: NewPrice| body.check(it.account()).map(V1Op::PutItem))
             .gives::<Item>("Create an item, or set its name, its prices, its locations and whether it is for sale.",
-                &[VersionMismatch, TooManyLocations]);
+                &[ItemNotFound, VersionMismatch, TooManyLocations]);
         self.bulk::<ItemRows>("/v1/items", "put_items")
             .gives::<ItemsPut>("Create or change up to 128 items. Each is done or refused by itself.", &[]);
         let path = "/v1/items/{sku}/adjustments/{id}";
@@ -129,7 +128,8 @@ impl Routes<'_> {
                 |it, body: Refund| Ok(V1Op::Refund(it.order(), body.check(it.last())?)))
             .gives::<Order>(
                 "Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.",
-                &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull, AlreadyShipped, NotShipped, TooManyCurrencies, VersionMismatch],
+                &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull, AlreadyShipped, NotShipped, TooManyCurrencies, VersionMismatch,
+                    AmountNeeded],
             );
         self.write(Post, path!("/extend"), &format!("extend_order{by}"),
                 |it, body: Extension| Ok(V1Op::Extend(it.order(), body.expires_at.0)))
@@ -271,10 +271,15 @@ async fn serve(
         op: if let Some(actor) = &actor { Op::V1(op).with_actor(actor) } else { Op::V1(op) },
         id: RequestId(id.0.wrapping_add(n)),
     };
-    let mut results =
-        shop.ask_all((0..).zip(&ops).map(|(n, op)| request(n, Arc::clone(op))).collect()).await?;
+    let requests = (0..).zip(&ops).map(|(n, op)| request(n, Arc::clone(op))).collect();
+    let mut results = if ops.iter().any(|op| checks::applies_to(op)) {
+        // Boxing keeps this future small for all other requests.
+        Box::pin(checks::ask_all(shop, requests)).await?
+    } else {
+        shop.ask_all(requests).await?
+    };
     for answer in results.iter_mut().flatten() {
-        fetch_large_order(shop, answer)
+        large_orders::fetch(shop, answer)
             .await
             .map_err(|problem| if ops[0].is_read() { problem } else { outcome::unknown() })?;
     }
@@ -284,19 +289,4 @@ async fn serve(
     let mut rows = Rows::with_capacity(ops.len());
     ops.iter().zip(results).for_each(|(op, result)| rows.add(op, result));
     Ok(rows.finish())
-}
-
-/// For a large order, a shard's answer holds only the ids of the customer and the order. This function replaces such an answer by
-/// the full order. The fetch waits for the concurrency limit of ledger reads, so that many fetches cannot flood the links between
-/// pods.
-async fn fetch_large_order(shop: &Shop, answer: &mut Answer) -> Result<(), Problem> {
-    if let Answer::V1(answer) = answer
-        && let V1Answer::LargeOrder(name) = &**answer
-    {
-        let pod = Pod::new(&shop.handle, REQUEST_WAIT)?;
-        let order =
-            shop.readers.serve(|| pages::order(&pod, name)).await.ok_or_else(outcome::overloaded)??;
-        **answer = V1Answer::Order(order);
-    }
-    Ok(())
 }

@@ -17,6 +17,7 @@ use utoipa::ToSchema;
 
 with_row! {
     /// An item's new settings. Send at least one of `price`, `prices`, `for_sale`, `locations` and `name`. The others stay as they are.
+    /// `for_sale` without a price, a name or a location creates no item, unless `if_version` is 0.
     NewPrice {
         /// The price in the unnamed currency.
         #[schema(inline)]
@@ -39,6 +40,7 @@ with_row! {
         name: Option<Note>,
     }
     /// One item in a bulk request. Its new settings and its stock adjustment take effect together, or not at all.
+    /// `for_sale` or an adjustment without a price, a name or a location creates no item, unless `if_version` is 0.
     ItemRow {
         #[schema(inline)]
         sku: Id,
@@ -58,13 +60,20 @@ impl Body for NewPrice {
 }
 
 impl NewPrice {
-    /// Validates the settings. `at` is this object's JSON Pointer within the body, for error messages.
-    pub fn check(self, sku: AccountId, at: &str) -> Result<v1::ItemRow, Problem> {
-        if self.price.is_none() && !self.has_field_of_level_3() {
-            let what = "missing field `price`: send `price`, `prices`, `for_sale`, `locations` or `name`";
-            return Err(bad_body(format!("{at}/price"), what));
+    pub fn check(self, sku: AccountId) -> Result<v1::ItemRow, Problem> {
+        if self.is_empty() {
+            let what = "missing field: send `price`, `prices`, `for_sale`, `locations` or `name`";
+            return Err(bad_body("/price", what));
         }
-        Ok(v1::ItemRow {
+        Ok(self.into_row(sku))
+    }
+
+    const fn is_empty(&self) -> bool {
+        self.price.is_none() && !self.has_field_of_level_3()
+    }
+
+    fn into_row(self, sku: AccountId) -> v1::ItemRow {
+        v1::ItemRow {
             sku: ItemId(sku),
             keeps_price: self.price.is_none(),
             price: self.price.map(|it| it.0).unwrap_or_default(),
@@ -77,7 +86,7 @@ impl NewPrice {
             locations: self.locations.map(|it| it.0).unwrap_or_default(),
             name: self.name.map(|it| it.0),
             actor: None,
-        })
+        }
     }
 }
 
@@ -162,7 +171,8 @@ pub struct ItemRows {
 impl Body for ItemRows {
     fn needs_level_3(&self) -> bool {
         self.rows.0.iter().any(|row| {
-            row.has_field_of_level_3()
+            row.price.is_none()
+                || row.has_field_of_level_3()
                 || row.adjustment.as_ref().is_some_and(|it| it.0.has_field_of_level_3())
         })
     }
@@ -177,7 +187,12 @@ impl Bulk for ItemRows {
         check_unique(self.rows.0.iter().map(|row| &row.sku.0), "rows", "sku")?;
         let op = |(index, row): (usize, ItemRow)| {
             let ((Id(sku), adjustment), settings) = row.split();
-            let mut row = settings.check(sku, &format!("/rows/{index}"))?;
+            if settings.is_empty() && adjustment.is_none() {
+                let what =
+                    "missing field: send `price`, `prices`, `for_sale`, `locations`, `name` or `adjustment`";
+                return Err(bad_body(format!("/rows/{index}/price"), what));
+            }
+            let mut row = settings.into_row(sku);
             if let Some(((Id(id),), adjustment)) = adjustment.map(|it| it.0.split()) {
                 row.adjustment = Some(adjustment.check(id, &format!("/rows/{index}/adjustment"))?);
             }

@@ -45,8 +45,9 @@ impl Body for Extension {
 pub struct Refund {
     #[schema(value_type = Option<Vec<RefundLine>>, min_items = 1, max_items = 4096)]
     lines: Option<List<RefundLine, REFUNDED_LINES_MAX>>,
-    /// The money to refund. The default is the units' part of their lines' totals, or their price if the order has no currency.
-    /// The default is at most the part of the order's total that is not yet refunded.
+    /// The money to refund. The default is the units' part of their lines' totals, and at most the unrefunded part of the order's
+    /// total. Unless all remaining units are refunded, there is no default (`amount_needed`) if the order has a discount and no
+    /// currency, or has a settled refund without lines that is not voided.
     #[schema(inline)]
     amount: Option<Amount>,
     #[schema(inline)]

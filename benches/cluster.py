@@ -64,10 +64,10 @@ class Cluster:
             raise SystemExit(f"{method} {target} is refused: {answer['detail']}")
         return answer
 
-    def run(self, *arguments: str, port: int = 100) -> str:
-        """Runs a command against the first pod's port, plus `port`."""
+    def run(self, *arguments: str, port: int = 100, **variables: str) -> str:
+        """Runs a command against the first pod's port, plus `port`, with `variables` in its environment."""
         command = [self.program, *arguments, "--url", f"http://127.0.0.1:{self.port + port}"]
-        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, env=os.environ | variables).stdout
 
     def import_rows(self, rows: Iterable[Iterable[object]], *flags: str) -> None:
         with tempfile.NamedTemporaryFile("w", newline="", encoding="utf-8") as file:

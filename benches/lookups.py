@@ -170,7 +170,7 @@ class Bench:
             flags = ["--orders=purchases", "--clients=256", "--merge=128", f"--seconds={self.seconds}", "--json"]
 
             def load() -> Figures:
-                report = json.loads(cluster.run("bench", *flags, port=-100))
+                report = json.loads(cluster.run("bench", *flags, port=-100, KASSA_ALLOW_TEST_DATA="true"))
                 times = report["latency_ms"]
                 return Figures(report["committed_per_second"], report["errors_total"], times["p50"], times["p99"], times["max"])
 

@@ -14,10 +14,10 @@ if [ -n "${LONG:-}" ]; then
   KASSA_URLS=$shop env -u KASSA_CLUSTER_LEADERS cargo test --test processes contract:: -- --skip largest::
 fi
 tests/openapi.sh "$shop" ${LONG:+"http://127.0.0.1:$port"}
-"$kassa" verify --url "$shop" --orders 5000
+KASSA_ALLOW_TEST_DATA=true "$kassa" verify --url "$shop" --orders 5000
 tests/clients.sh "$shop"
 for pod in 0 1 2; do
-  "$kassa" verify --url "$shop" --orders 5000 --long-prices 2> >(tee "$work/phases-$pod" >&2) &
+  KASSA_ALLOW_TEST_DATA=true "$kassa" verify --url "$shop" --orders 5000 --long-prices 2> >(tee "$work/phases-$pod" >&2) &
   verifying=$!
   eventually grep '^checking out' "$work/phases-$pod"
   echo "killing pod $pod"

@@ -60,7 +60,7 @@ for configuration in "${configurations[@]}"; do
   KASSA_URLS=$(printf '%s,' $pods | sed 's/,$//') cargo test -q --test processes contract:: -- "${options[@]}" >"$work/contract" 2>&1 ||
     { cat "$work/contract"; exit 1; }
   grep 'test result' "$work/contract"
-  "$kassa" verify --url "http://127.0.0.1:$((port - 100))" --orders 2000
+  KASSA_ALLOW_TEST_DATA=true "$kassa" verify --url "http://127.0.0.1:$((port - 100))" --orders 2000
   "$kassa" status --data "$work/data"
   kill "$up"
   wait "$up"

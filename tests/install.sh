@@ -55,7 +55,7 @@ tour() {
   for file in index.html dist/console.js dist/console.css; do
     curl -fs "http://127.0.0.1:8099/$(basename "${file%index.html}")" | cmp - "$checkout/pod/console/$file" || fail "the console lacks $file"
   done
-  "$kassa" verify --orders 2000
+  KASSA_ALLOW_TEST_DATA=true "$kassa" verify --orders 2000
   "$kassa" audit
   kill "$up"
   wait "$up"

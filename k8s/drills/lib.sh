@@ -78,6 +78,7 @@ spec:
       # Or it starves while a pod starts on a small node, and takes its own wait for that of a request.
       resources: {requests: {cpu: 300m}}
       args: [bench, --json, --overwrite, --url, http://nginx, --clients, "${CLIENTS:-64}", --seconds, "900"$more]
+      env: [{name: KASSA_ALLOW_TEST_DATA, value: "true"}]
       securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 EOF
   until_true clients_have_started

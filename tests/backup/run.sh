@@ -107,7 +107,7 @@ for flags in '--pods 3' '--pods 5' '--shards 48 --without-carts'; do
   start
   shop=http://127.0.0.1:$port
   python3 "$shoppers" check "$shop" "$work/acknowledged" "$(sed -n 's/^the books balance as of //p' "$work/restored")" "$flags"
-  sells 1
+  KASSA_ALLOW_TEST_DATA=true sells 1
   "$kassa" audit --data "$data"
   stop
   rm -rf "$data"

@@ -11,6 +11,8 @@ import { familyOf, waitUntilEnded } from "../clients/processes.mjs";
 import { makeFolder } from "../clients/project.mjs";
 
 const KASSA = process.env.KASSA_BIN;
+// `verify` and `bench` run after the tour, whose item makes the cluster look like a real shop.
+process.env.KASSA_ALLOW_TEST_DATA = "true";
 const OPTIONS = { timeout: 180_000 };
 
 async function start(t, cwd) {

@@ -103,7 +103,7 @@ save() {
 # get FILE PATH: keeps what pod 0 answers to operators.
 get() { eventually curl -sf -o "$out/$1" "$(operators 0)$2"; }
 
-bench() { save "$1" bench --data data --seconds 1 --clients 2 --items 10 --users 10 "${@:2}"; }
+bench() { KASSA_ALLOW_TEST_DATA=true save "$1" bench --data data --seconds 1 --clients 2 --items 10 --users 10 "${@:2}"; }
 
 # What the commands that read the ledger print, after one order of /v1 with a refund.
 books() {

@@ -46,7 +46,8 @@ roll() {
 
 verify_until_told() {
   until [ -e "$work/enough" ]; do
-    "$new" verify --url "$shop" --orders $((25 * client_count)) --clients "$client_count" >"$work/verify" 2>&1 || { touch "$work/wrong"; return; }
+    KASSA_ALLOW_TEST_DATA=true "$new" verify --url "$shop" --orders $((25 * client_count)) --clients "$client_count" >"$work/verify" 2>&1 ||
+      { touch "$work/wrong"; return; }
     echo >>"$work/verified"
   done
 }
@@ -119,7 +120,7 @@ clients_end
 shop_ends
 
 with_new_level old_build_is_refused
-sells 0
+KASSA_ALLOW_TEST_DATA=true sells 0
 stop
 whole
 restore_all

@@ -11,6 +11,8 @@ spec:
       image: kassa:0.7.0
       imagePullPolicy: IfNotPresent
       args: [bench, --url, "http://nginx", --orders, purchases, --rate, "200", --seconds, "1800"]
+      # The README's tour comes first, and its item makes the cluster look like a real shop.
+      env: [{name: KASSA_ALLOW_TEST_DATA, value: "true"}]
       # Or it starves while a pod starts, and takes its own wait for that of a request.
       resources: {requests: {cpu: 300m}}
       securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

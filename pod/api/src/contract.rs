@@ -9,12 +9,13 @@ use super::bulk::Checkouts;
 use super::document::{Document, Operation};
 use super::key::Key;
 use super::problem::Code::{
-    InsufficientCredit, ItemNotFound, NoPrice, NotForSale, OrderFull, OrderNotFound, OrderPaid, OutOfStock,
-    PaymentMismatch, PaymentNotFound, UserNotFound,
+    BadBody, BadQuery, InsufficientCredit, ItemNotFound, NoPrice, NotATestCluster, NotForSale, OrderFull,
+    OrderNotFound, OrderPaid, OutOfStock, PaymentMismatch, PaymentNotFound, UserNotFound,
 };
 use super::problem::Problem;
 use super::request_metrics;
 use super::shop::Shop;
+use super::stray_quantity;
 use super::v1::{self, lists};
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, Request, State};
@@ -51,7 +52,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         OpKind::RemoveOrder => shop.delete("/orders/remove/{order_id}", RemoveOrder)
             .gives::<OrderNamed>("Remove an order that is not paid.", &[OrderNotFound, OrderPaid]),
         OpKind::AddItem => {
-            let refusals = &[OrderNotFound, ItemNotFound, OrderPaid, OrderFull, NoPrice];
+            let refusals = &[OrderNotFound, ItemNotFound, OrderPaid, OrderFull, NoPrice, BadQuery, BadBody];
             let one = |(order, item)| AddItem { order, item, units: 1 };
             shop.post("/orders/addItem/{order_id}/{item_id}", one)
                 .gives::<Order>("Add one unit of an item.", refusals);
@@ -60,7 +61,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
                 .gives::<Order>("Add units of an item.", refusals);
         }
         OpKind::RemoveItem => {
-            let refusals = &[OrderNotFound, ItemNotFound, OrderPaid];
+            let refusals = &[OrderNotFound, ItemNotFound, OrderPaid, BadQuery, BadBody];
             let one = |(order, item)| RemoveItem { order, item, units: 1 };
             shop.delete("/orders/removeItem/{order_id}/{item_id}", one)
                 .gives::<Order>("Take out one unit of an item.", refusals);
@@ -83,7 +84,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
             |(BatchSize(n), BatchSize(n_items), BatchSize(n_users), item_price)| {
                 LoadOrders { n, n_items, n_users, item_price }
             },
-        ).gives::<Loaded>("Replace the orders 0 to n-1 by new ones of two random units each.", &[]),
+        ).gives::<Loaded>("Replace the orders 0 to n-1 by new ones of two random units each.", &[NotATestCluster]),
 
         OpKind::CreateItem => shop.post("/stock/item/create/{price}", CreateItem)
             .gives::<ItemNamed>("Create an item without stock.", &[]),
@@ -98,7 +99,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         OpKind::LoadItems => shop.post(
             "/stock/batch_init/{n}/{starting_stock}/{item_price}",
             |(BatchSize(n), Units(stock), price)| LoadItems { n, stock, price },
-        ).gives::<Loaded>("Replace the items 0 to n-1 by new ones.", &[]),
+        ).gives::<Loaded>("Replace the items 0 to n-1 by new ones.", &[NotATestCluster]),
 
         OpKind::CreateUser => shop.post("/payment/create_user", |()| CreateUser)
             .gives::<UserNamed>("Create a user without credit.", &[]),
@@ -126,7 +127,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         }
         OpKind::LoadUsers => shop
             .post("/payment/batch_init/{n}/{starting_money}", |(BatchSize(n), credit)| LoadUsers { n, credit })
-            .gives::<Loaded>("Replace the users 0 to n-1 by new ones.", &[]),
+            .gives::<Loaded>("Replace the users 0 to n-1 by new ones.", &[NotATestCluster]),
 
         OpKind::Ledger => lists::ROUTES.into_iter().for_each(|(path, read, name)| shop.get_ledger(path, read, name)),
         OpKind::V1 => v1::Routes { router: &mut shop.routes, document: &mut shop.document }.add_all(),
@@ -223,14 +224,20 @@ impl Contract {
     ) -> Operation<'_> {
         let route = request_metrics::route(path);
         let right = if route.ends_with("/batch_init") { Right::Load } else { Right::Shop };
+        let is_edit = stray_quantity::is_edit(path);
         let answer = async move |State(shop): State<Arc<Shop>>,
                                  key: Result<Key, Problem>,
                                  args: Result<RawPathParams, RawPathParamsRejection>,
                                  request: Request| {
             let timer = shop.request_metrics().begin(route);
             let caller = shop.gate.identify(request.headers(), right).and_then(|actor| Ok((actor, key?)));
+            let op = args.map_err(Problem::from).and_then(|args| {
+                if is_edit {
+                    stray_quantity::check(&request, &args)?;
+                }
+                parse(&args)
+            });
             drop(request);
-            let op = args.map_err(Problem::from).and_then(|args| parse(&args));
             let answer = match (caller, op) {
                 (Ok((actor, key)), Ok(op)) => {
                     shop.ask(actor.iter().fold(op, Op::with_actor), key).await.into_response()

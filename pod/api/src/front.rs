@@ -107,9 +107,9 @@ impl Front {
             Err(problem) => (Err(problem), None),
         };
         if !body.is_end_stream() && checked.is_ok() {
-            // Request bodies share a fixed budget of memory. Only authorized `/v1` requests may use the budget. All other bodies
-            // are read and discarded.
-            let budget = Some(&self.shop.bodies).filter(|_| is_known && head.uri.path().starts_with("/v1/"));
+            // Request bodies share a fixed budget of memory. Only authorized requests may use the budget, and only for a body
+            // that is needed. All other bodies are read and discarded.
+            let budget = Some(&self.shop.bodies).filter(|_| is_known && body::is_needed(head.uri.path()));
             // Boxing keeps the future of `answer` small, and so cheap to move. Requests without a body do not pay for the box.
             let received = Box::pin(body::receive(&head, body, budget)).await;
             checked = received.map(|received| _ = head.extensions.insert(Arc::new(received)));

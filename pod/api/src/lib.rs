@@ -6,6 +6,7 @@
 //! 2. [`front`] assigns the idempotency [`key`], checks the head ([`request`], [`hosts`]) and receives the [`body`].
 //! 3. A route checks the token ([`access`]) and builds the operation. [`v1`] has the routes under `/v1`. [`contract`] has the old
 //!    routes, which take all their [`arguments`] from the path. Both tables also generate the OpenAPI [`mod@document`].
+//!    `stray_quantity` guards the edits of a cart, and `test_data` guards `batch_init`.
 //! 4. [`shop`] waits for the [`concurrency_limit`], and sends the operation to the event loop.
 //! 5. [`outcome`] turns the result into one of the [`answers`], or into a [`problem`]. [`bulk`] combines many results.
 //! 6. [`request_metrics`] counts the request, and the [`trace_sampler`] decides whether to keep its trace.
@@ -41,6 +42,8 @@ pub mod request_metrics;
 mod search_limit;
 pub mod server;
 pub mod shop;
+mod stray_quantity;
+mod test_data;
 #[cfg(test)]
 pub mod testing;
 pub mod trace_sampler;
@@ -66,8 +69,7 @@ pub const HEADERS_BYTES_MAX: usize = 16 * 1024;
 pub const HEADERS_MAX: usize = 128;
 /// The longest body under `/v1`, in bytes.
 pub const V1_BODY_BYTES_MAX: u64 = 1024 * 1024;
-/// The longest request body outside `/v1`, in bytes. Those routes take all their arguments from the path, so a body is read and
-/// discarded.
+/// The longest request body outside `/v1`, in bytes. Those routes take all their arguments from the path, and need no body.
 pub const BODY_BYTES_MAX: u64 = 64 * 1024;
 /// The most bytes of an oversized body that the pod reads and discards before it answers 413. Many clients read the answer only
 /// after they have sent the whole body, and would miss the 413 if the pod stopped reading at once.

@@ -104,6 +104,7 @@ codes! {
     ShipmentVoided = CONFLICT, "shipment_voided", "Shipment voided";
     AlreadyReturned = CONFLICT, "already_returned", "Units already returned";
     AmountNeeded = CONFLICT, "amount_needed", "Refund needs an amount";
+    NotATestCluster = CONFLICT, "not_a_test_cluster", "Not a test cluster";
 }
 
 impl Code {

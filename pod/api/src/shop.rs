@@ -9,7 +9,7 @@ use super::problem::{Code, Problem};
 use super::request_metrics::{CHECKOUT, OTHER, Rejected, RequestMetrics};
 use super::search_limit::SearchLimit;
 use super::trace_sampler::TraceSampler;
-use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome};
+use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome, test_data};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use kassa_contract::request::{Answer, Op, OrderId, Outcome, Refusal, Request};
@@ -52,6 +52,7 @@ pub struct Shop {
     /// The memory budget for request bodies, with one permit per byte.
     pub(super) bodies: Arc<Semaphore>,
     metrics: RequestMetrics,
+    allows_test_data: bool,
 }
 
 impl Shop {
@@ -69,7 +70,14 @@ impl Shop {
             lookups: LookupLimit::new(limits.queue_wait),
             bodies: Arc::new(Semaphore::new(limits.bodies_bytes_max)),
             metrics: RequestMetrics::default(),
+            allows_test_data: false,
         }
+    }
+
+    /// Sets whether `batch_init` runs even in a cluster that may be a real shop.
+    #[must_use]
+    pub fn allowing_test_data(self, allows_test_data: bool) -> Self {
+        Self { allows_test_data, ..self }
     }
 
     #[must_use]
@@ -97,6 +105,11 @@ impl Shop {
     /// Runs one operation. This future is dropped if the client disconnects. That is safe, because the operation is handed over
     /// in one step: it either never starts, or finishes without the client.
     pub(super) async fn ask(&self, op: Op, Key(key, id): Key) -> Result<Response, Problem> {
+        if op.is_load() && !self.allows_test_data {
+            // The box keeps this future small for all other operations.
+            let checked = Box::pin(self.readers.serve(|| test_data::check_batch(&self.handle))).await;
+            checked.ok_or_else(outcome::overloaded)??;
+        }
         let wait = if op.is_load() { BATCH_WAIT } else { REQUEST_WAIT };
         let is_read = op.is_read();
         let served = self.limit.serve(|| self.handle.ask_for_reply(Request { op, key, id }, wait)).await;

@@ -108,7 +108,8 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let fabric = listen("fabric", config.fabric)?;
     let listener = listen_to_operators(&config)?;
     let (handle, inbox) = Handle::channel(INBOX_EVENTS_MAX, faults.clock.clone());
-    let shop = Arc::new(Shop::new(handle.clone(), &limits.api, gate));
+    let shop =
+        Arc::new(Shop::new(handle.clone(), &limits.api, gate).allowing_test_data(config.allow_test_data));
     let setup = operator::Setup {
         pod: config.pod,
         peer_address: peer_address.expect("the configuration lists this pod among the peers"),

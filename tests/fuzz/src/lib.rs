@@ -170,6 +170,7 @@ fn answer(request: Request<Body>) -> Option<(u16, Vec<u8>)> {
             let (handle, events) = Handle::channel(1, Clock::start());
             handle.readiness().open();
             let shop = api::Shop::new(handle, &api::Limits::default(), api::access::Gate::OPEN);
+            let shop = shop.allowing_test_data(true);
             (api::Front::new(Arc::new(shop)), Box::new(move || events.try_recv().ok()))
         };
     }

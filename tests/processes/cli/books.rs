@@ -136,6 +136,7 @@ impl Till {
             }
             ["orders", "find", order] => self.find(order),
             ["orders", "checkout", order] => self.check_out(order),
+            ["v1", ..] => (StatusCode::NOT_FOUND, "{}".into()),
             ["healthz"] => good("{}".into()),
             _ => panic!("no such path: {path}"),
         }

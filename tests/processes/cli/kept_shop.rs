@@ -199,7 +199,10 @@ fn scale_refuses_to_grow_without_copies_and_the_restore_that_it_names_adds_them(
 #[test]
 fn bench_makes_a_batch_only_if_that_covers_no_account_of_the_shop() {
     let (_turn, dir) = (heavy_turn(), scratch());
-    let shop = up(&dir.path().join("data"), &["--pods=1"]);
+    let data = dir.path().join("data");
+    let mut allowing = up_command(&data, &["--pods=1"]);
+    allowing.env("KASSA_ALLOW_TEST_DATA", "true");
+    let shop = Up::start_with(allowing, &data);
     put(shop.port, "items/129", r#"{"price":"7"}"#);
     put(shop.port, "items/129/adjustments/first", r#"{"delta":50,"reason":""}"#);
     give_credit(shop.port, "17");
@@ -212,7 +215,7 @@ fn bench_makes_a_batch_only_if_that_covers_no_account_of_the_shop() {
         assert_eq!(ask(shop.port, "GET", "/v1/customers/16").unwrap().0, 404);
         let mut bench = kassa();
         bench.args(["bench", "--json", "--clients=2", "--count=300", "--items", items, "--users", users]);
-        let ended = run(bench.arg("--data").arg(&shop.data));
+        let ended = run(bench.env("KASSA_ALLOW_TEST_DATA", "true").arg("--data").arg(&shop.data));
         assert_eq!(
             field(&field(&ended.printed, "load"), "orders"),
             if found.is_some() { "http" } else { "batch" },

@@ -87,7 +87,7 @@ fn a_cluster_sells_and_goes_down_whole() {
             [0, 1, 2].map(Some)
         );
         assert!(lines.iter().any(|line| line.contains(pods[2]["url"].as_str().expect("a URL"))));
-        let bench = output(kassa().args([
+        let bench = output(kassa().env("KASSA_ALLOW_TEST_DATA", "true").args([
             "bench",
             "--json",
             "--overwrite",

@@ -178,3 +178,40 @@ fn an_order_is_full_by_the_different_items_in_it() {
     shop.post(&another).ok();
     assert_eq!(number(&shop.checkout(&order).ok(), "total_cost"), (ITEMS_MAX + 1).to_string());
 }
+
+#[test]
+fn a_quantity_outside_the_path_is_refused_and_all_else_there_is_ignored() {
+    let shop = shop();
+    let item = shop.item("1", 5);
+    let order = shop.order(&shop.user("0"), &[(&item, 50)]);
+    let multipart = "--b\r\nContent-Disposition: form-data; name=\"quantity\"\r\n\r\n3\r\n--b--\r\n";
+    for (edit, sign) in [("POST /orders/addItem", 1), ("DELETE /orders/removeItem", -1)] {
+        for (rest, body, expected) in [
+            ("?quantity=3", "", Err("bad_query")),
+            ("?a=b&quantit%79=1", "", Err("bad_query")),
+            ("", r#"{"note":"x","quantity":3}"#, Err("bad_body")),
+            ("", "\u{feff}{\"quantity\":\"3\"}", Err("bad_body")),
+            ("", "note=x&quantity=3", Err("bad_body")),
+            ("", multipart, Err("bad_body")),
+            ("/2?quantity=3", "", Err("bad_query")),
+            ("/2", r#"{"quantity":3}"#, Err("bad_body")),
+            ("/3?quantity=3", r#"{"quantity":3}"#, Ok(3)),
+            ("/3", multipart, Ok(3)),
+            ("?note=quantity&max_quantity=3&%FF", "quantity is no field here", Ok(1)),
+            ("", r#"{"quantity":null,"was":{"quantity":3},"note":"a&quantity=3"}"#, Ok(1)),
+            ("", "[3]", Ok(1)),
+        ] {
+            let (before, length) = (shop.find(&order).units(&item), body.len());
+            let head =
+                format!("{edit}/{order}/{item}{rest} HTTP/1.1\r\nHost: kassa\r\nContent-Length: {length}");
+            let answer = shop.raw(format!("{head}\r\n\r\n{body}").as_bytes());
+            match expected {
+                Ok(_) => drop(answer.ok()),
+                Err(code) => assert!(answer.refused(400, code).contains("last part of the path")),
+            }
+            let after = before.strict_add_signed(sign * expected.unwrap_or(0));
+            assert_eq!(shop.find(&order).units(&item), after, "{head} {body}");
+        }
+    }
+    assert_eq!(number(&shop.post(&format!("/stock/add/{item}/1?quantity=3")).ok(), "stock"), "6");
+}

@@ -190,12 +190,13 @@ fn the_audit_names_an_item_that_has_lost_a_unit() {
 #[test]
 fn a_benchmark_spends_nothing_of_a_customer_of_v1() {
     let dir = scratch();
-    let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS]);
+    let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS, "--set=allow_test_data=true"]);
     let _pods = plan.start_all();
     let rows = br#"{"rows": [{"id": "3", "adjustment": {"id": "1", "delta": "9", "reason": "gift"}}]}"#;
     exchange(plan.http(0), "POST /v1/customers HTTP/1.1\r\nHost: localhost\r\n", rows);
     let url = format!("127.0.0.1:{}", plan.http(0));
-    let (code, said) = told(kassa().args(["bench", "--overwrite", "--items=5", "--users=5", "--url", &url]));
+    let bench = ["bench", "--overwrite", "--items=5", "--users=5", "--url", &url];
+    let (code, said) = told(kassa().args(bench).env("KASSA_ALLOW_TEST_DATA", "true"));
     assert!(code == Some(3) && said.contains("cannot replace user 3"), "{said}");
     assert_eq!(field(&good(plan.http(0), "GET", "/v1/customers/3"), "balance"), "9");
 }

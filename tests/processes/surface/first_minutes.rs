@@ -3,8 +3,7 @@
 use crate::surface::shop::done;
 use crate::surface::up::start;
 use kassa_testkit::{
-    Up, eventually_some, expect, field, find_program, heavy_turn, kassa, ports_of_up, program, put, run,
-    scratch,
+    Up, eventually_some, expect, field, find_program, heavy_turn, kassa, ports_of_up, program, run, scratch,
 };
 use serde_json::Value;
 use std::process::Command;
@@ -17,14 +16,14 @@ fn json(port: u16, request: &str) -> Value {
 }
 
 /// The state of the demo, as the console's page gets it.
-fn trial(console: u16) -> Value {
+pub fn trial(console: u16) -> Value {
     let events = done(console, "GET /events?once");
     let last = events.lines().filter_map(|line| line.strip_prefix("data: ")).next_back().unwrap();
     serde_json::from_str::<Value>(last).unwrap()["trial"].take()
 }
 
 /// Lets the customers buy until so many orders are checked.
-fn demo(console: u16, orders: u64) {
+pub fn demo(console: u16, orders: u64) {
     done(console, "POST /try/customers/start");
     let trial = eventually_some("the customers' books are checked", || {
         let trial = trial(console);
@@ -79,15 +78,9 @@ fn the_demo_and_verify_leave_a_shop_in_which_the_tour_and_the_tutorial_work() {
     let up = start(dir.path(), "cluster.shards = 2", port - 100, &["--pods=1"]);
     let console = port + 99;
     let customer = "Customer%201%20(demo)";
-    put(up.shop, "customers/demo-1", "{}");
     // More than 1,000 events, so that the tutorial's orders are not on the first page of the feed.
     demo(console, 100);
     demo(console, 300);
-    assert_eq!(
-        json(up.shop, "GET /v1/customers/demo-1")["version"],
-        1,
-        "a customer of the shop is left alone"
-    );
     let items = json(up.shop, "GET /v1/items");
     let skus: Vec<&str> =
         items["data"].as_array().unwrap().iter().map(|it| it["sku"].as_str().unwrap()).collect();
@@ -140,6 +133,9 @@ fn the_readme_kills_the_leader_of_a_cluster_of_its_own() {
     let printed = paste(&up, &demo.replace(":8401", &format!(":{}", up.port + 1)));
     assert!(printed.contains("the books balance"), "{printed}");
     up.process.wait_line("pod 0 ended (signal 9)");
+    self::demo(up.port + 99, 10);
+    let (_, check) = blocks(README).into_iter().find(|(_, block)| block.contains("kassa verify")).unwrap();
+    paste(&up, check.lines().next().unwrap());
     up.stop();
 }
 

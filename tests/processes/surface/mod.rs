@@ -8,4 +8,5 @@ mod lenient;
 mod openapi;
 mod ranges;
 mod shop;
+mod test_data;
 mod up;

@@ -8,8 +8,8 @@
 mod books;
 mod customers;
 
-use crate::Target;
 use crate::token::Token;
+use crate::{Target, test_data};
 use books::Findings;
 use customers::{Customers, Feed};
 use kassa_supervisor::children::Remote;
@@ -80,6 +80,8 @@ pub struct Demo {
     /// A handle for each pod that the cluster may grow to, indexed by the pod's number.
     pub pods: Vec<Remote>,
     shop: Vec<Target>,
+    /// Whether customers come even to a cluster that may be a real shop.
+    allows_test_data: bool,
     /// The `kassa` program, for `kassa verify`.
     program: PathBuf,
     state: Mutex<State>,
@@ -87,10 +89,11 @@ pub struct Demo {
 
 impl Demo {
     #[must_use]
-    pub fn new(pods: usize, shop: Vec<impl Into<Target>>) -> Arc<Self> {
+    pub fn new(pods: usize, shop: Vec<impl Into<Target>>, allows_test_data: bool) -> Arc<Self> {
         Arc::new(Self {
             pods: (0..pods).map(|_| Remote::default()).collect(),
             shop: shop.into_iter().map(Into::into).collect(),
+            allows_test_data,
             program: std::env::current_exe().unwrap_or_default(),
             state: Mutex::default(),
         })
@@ -146,7 +149,7 @@ impl Demo {
             if !self.state().customers {
                 continue;
             }
-            match Customers::open(&self.shop).await {
+            match self.open().await {
                 Ok(Some((customers, feed))) => self.buy_and_check(Arc::new(customers), feed).await,
                 Ok(None) => self.send_groups(|| self.clone().verify_group()).await,
                 Err(why) => {
@@ -155,6 +158,19 @@ impl Demo {
                 }
             }
         }
+    }
+
+    /// Like [`Customers::open`], but refuses a cluster that may be a real shop.
+    async fn open(&self) -> Result<Option<(Customers, Feed)>, String> {
+        if !self.allows_test_data
+            && let Some(why) = test_data::why_not(&self.shop).await?
+        {
+            return Err(format!(
+                "{why}. Start a test cluster with \"kassa up --data kassa-demo --http-port 8400\", and open its console at \
+                 http://127.0.0.1:8499"
+            ));
+        }
+        Customers::open(&self.shop).await
     }
 
     /// Spawns `group`, a task that makes a few purchases, at a fixed rate until the simulated customers are stopped. Tasks

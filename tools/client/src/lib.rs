@@ -12,6 +12,7 @@
 //! | [`status`], [`operate`] | ask pods for their state, and send the commands of operators |
 //! | [`books`] | reads the ledger, for audits, reports and backups |
 //! | [`demo`] | the demo in the console of `kassa up`: customers who buy while pods fail |
+//! | [`test_data`] | keeps the demo, `bench` and `verify` out of a real shop |
 //! | [`csv`], [`progress`] | the columns of exported files, and progress bars |
 
 pub mod books;
@@ -24,6 +25,7 @@ pub mod progress;
 pub mod repeat;
 pub mod status;
 mod target;
+pub mod test_data;
 mod token;
 
 pub use target::{CONNECT_WAIT, Target};

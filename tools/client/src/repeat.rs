@@ -23,6 +23,15 @@ pub struct Policy {
     pub pause_max: Duration,
 }
 
+impl Policy {
+    /// Repeats at a fixed, short interval. 501 is final, because it means that this cluster does not support the request.
+    pub(crate) const STEADY: Self = Self {
+        repeats_status: |status| matches!(status, 429 | 500 | 502..),
+        pause_min: Duration::from_millis(50),
+        pause_max: Duration::from_millis(50),
+    };
+}
+
 /// Sends one request at a time, and turns to the next target after each failure.
 pub struct Repeater {
     /// All targets, rotated so that the one in use comes first.

@@ -18,12 +18,14 @@ const KNOW_WITHIN: Duration = Duration::from_secs(60);
 /// Between two repeats of one request, so that a cluster without a majority is not hammered.
 const REPEAT_AFTER: Duration = Duration::from_millis(50);
 
-/// Waits until some target answers something.
+/// Waits until some target answers something, and checks that the cluster may get test data.
 ///
 /// # Errors
-/// Where none does.
-pub async fn reach(targets: &[Target]) -> anyhow::Result<()> {
-    kassa_client::repeat::reach(&for_client(targets)).await
+/// Where no target answers, or the cluster may be a real shop.
+pub async fn reach_test_cluster(targets: &[Target]) -> anyhow::Result<()> {
+    let targets = for_client(targets);
+    kassa_client::repeat::reach(&targets).await?;
+    Ok(kassa_client::test_data::check_cluster(&targets).await?)
 }
 
 /// The body of the answer to `ask`. The status must be 200.

@@ -35,7 +35,7 @@ async fn pod(limits: Limits) -> Pod {
     let (handle, events) = Handle::channel(64, Clock::start());
     handle.readiness().open();
     let (stop, stopped) = oneshot::channel::<()>();
-    let shop = Arc::new(Shop::new(handle.clone(), &limits, Gate::OPEN));
+    let shop = Arc::new(Shop::new(handle.clone(), &limits, Gate::OPEN).allowing_test_data(true));
     let serving = crate::port::spawn_shops(listener, Front::new(shop), limits, stopped);
     Pod { address, handle, events, stop, serving }
 }

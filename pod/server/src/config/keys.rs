@@ -61,6 +61,10 @@ pub struct Config {
     /// second TERM ends the wait
     #[arg(long = "stop_hold_s", default_value = "300", value_parser = seconds(0..=3_600))]
     pub stop_hold: Duration,
+    /// Lets `batch_init` and the console's demo add test data to a cluster that may be a real shop. `kassa bench` and `kassa
+    /// verify` read this key's variable
+    #[arg(long = "allow_test_data", default_value = "false", action = ArgAction::Set, value_parser = boolean)]
+    pub allow_test_data: bool,
 
     /// The directory of access tokens, which `kassa token new` fills. Changes in it need no restart. With this key, both HTTP
     /// ports require a token. Without this key or `api.open`, they may listen only on loopback

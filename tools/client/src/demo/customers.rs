@@ -12,9 +12,8 @@ use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
-/// SKUs and prices. The suffix "(demo)" keeps the demo's items and customers apart from those of a real shop on the same cluster.
+/// SKUs and prices. By the suffix "(demo)", [`crate::test_data`] tells the demo's items and customers from those of a real shop.
 const CATALOGUE: [(&str, &str); 8] = [
     ("Apron (demo)", "14.95"),
     ("Candle (demo)", "3.45"),
@@ -32,12 +31,6 @@ const TOP_UP: &str = "250";
 const HOLD_SECONDS: u32 = 120;
 /// The largest page that the feed gives.
 const PAGE_EVENTS: usize = 1_000;
-const POLICY: Policy = Policy {
-    // 501 is not retried, because it means that this cluster does not support the request.
-    repeats_status: |status| matches!(status, 429 | 500 | 502..),
-    pause_min: Duration::from_millis(50),
-    pause_max: Duration::from_millis(50),
-};
 
 /// One run, from a press of "Start customers" until they stop.
 pub struct Customers {
@@ -66,7 +59,7 @@ struct Event {
 impl Customers {
     /// Creates the items and customers that are missing. Gives `None` if the cluster has no `/v1`.
     pub async fn open(targets: &[Target]) -> Result<Option<(Self, Feed)>, String> {
-        let mut repeater = Repeater::new(targets, 0, POLICY);
+        let mut repeater = Repeater::new(targets, 0, Policy::STEADY);
         let now = repeater.ask(&Request::get("/v1/events?from=now&limit=1".to_owned())).await?;
         if matches!(now.field("code").as_str(), "upgrade_needed" | "not_supported") {
             return Ok(None);
@@ -87,7 +80,7 @@ impl Customers {
     /// Makes `purchases` purchases one after the other, or fewer if the demo ends. Records each outcome, for the later
     /// comparison with the ledger.
     pub async fn serve(self: Arc<Self>, purchases: u32) {
-        let mut repeater = Repeater::new(&self.targets, rand::random::<u16>().into(), POLICY);
+        let mut repeater = Repeater::new(&self.targets, rand::random::<u16>().into(), Policy::STEADY);
         for _ in 0..purchases {
             let Some(id) = self.books().begin() else { return };
             let sale = draw_sale();

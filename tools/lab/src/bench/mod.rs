@@ -67,6 +67,7 @@ Example:
 A comparison knows the noise within both runs, not what changed between them, such as another load on the machine or a
 store that has grown: run old and new in turns, more than once, before you believe a small difference.
 
+It refuses a cluster that has items or customers of a shop, unless KASSA_ALLOW_TEST_DATA=true.
 A batch (the default) makes the orders, items and users 0, 1, 2, … If there are any already, `bench` warns and goes on as
 `--orders http`, which makes orders of its own; --overwrite replaces them. Exit code 1 if the books disagree, or with --fail-if-slower. TERM ends the load early, with a report.
 
@@ -170,7 +171,7 @@ fn meter(args: &BenchArgs) -> Meter {
 
 /// Loads a shop, has it bought from, and reads it back.
 async fn measure(targets: &[Target], meter: &Meter, load: &Load, overwrite: bool) -> anyhow::Result<Report> {
-    crowd::reach(targets).await?;
+    crowd::reach_test_cluster(targets).await?;
     let load = &if overwrite { load.clone() } else { sparing(&targets[0], load).await? };
     let shop = Rc::new(Shop::load(targets, load).await?);
     if overwrite && load.source().is_batch() {

@@ -5,6 +5,7 @@ use super::load::Source;
 use super::shop::{Shop, UNITS};
 use crate::crowd::{self, Ask};
 use kassa_client::http::json_field;
+use kassa_client::test_data::bench_id;
 use kassa_terminal::fail;
 use serde_json::{Value, json};
 
@@ -65,10 +66,9 @@ fn concat(parts: &[&str]) -> String {
 impl Shop {
     /// Gives the items and customers ids of this run, and opens them with enough for all purchases.
     pub(super) async fn open_accounts(&mut self) -> anyhow::Result<()> {
-        // Short, as a shop's ids are.
         let run: u32 = rand::random();
         for id in self.items.iter_mut().chain(&mut self.users) {
-            *id = format!("bench-{run:08x}-{id}");
+            *id = bench_id(run, id);
         }
         let filled = |delta: Value| json!({"id": "bench", "delta": delta, "reason": "kassa bench"});
         let item = |sku| json!({"sku": sku, "price": "1", "adjustment": filled(self.began_with.into())});

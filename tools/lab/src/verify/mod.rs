@@ -45,7 +45,7 @@ const LONG_PRICES: [&str; 5] = ["7.25", "0.1", "3", "7.289374982374123", "12.000
 Example:
   kassa verify --url http://127.0.0.1:7900 --orders 5000
 
-The test's items, users and orders stay in the cluster, so do not run it on a real shop.
+The test's sales stay in the books, so it refuses a cluster that has items or customers of a shop, unless KASSA_ALLOW_TEST_DATA=true.
 All four counts must be 0, or the exit code is 1. They stay 0 if you kill the leading pod during the checkouts:
   kill -9 $(cat kassa-data/pod-0/pid)
 Next: `kassa bench` measures the speed, and `kassa status` shows which pod leads.")]
@@ -119,7 +119,7 @@ pub async fn verify(targets: Vec<Target>, args: &VerifyArgs) -> anyhow::Result<R
 }
 
 async fn verify_with(targets: Vec<Target>, args: &VerifyArgs, progress: Progress) -> anyhow::Result<Report> {
-    crowd::reach(&targets).await?;
+    crowd::reach_test_cluster(&targets).await?;
     let run = crowd::run_word();
     let seed = args.seed.unwrap_or_else(|| xxhash_rust::xxh3::xxh3_64(run.as_bytes()));
     let clients = usize::from(args.clients);

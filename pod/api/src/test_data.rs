@@ -1,0 +1,73 @@
+//! Keeps `batch_init` out of a shop that numbers its items or customers.
+//!
+//! A batch gives stock or money to every id from 0 up, including those that the shop will use later. The check reads before the
+//! batch is logged, so it is no replicated rule, and it misses an account that is created in between.
+
+use super::REQUEST_WAIT;
+use super::problem::{Code, Problem};
+use super::v1::Pod;
+use kassa_books::Cluster;
+use kassa_contract::ledger::{Account, LedgerAnswer, LedgerOp};
+use kassa_contract::request::batch_index;
+use kassa_protocols::ids::{Incarnation, Module, Shard};
+use kassa_runtime::Handle;
+use kassa_shop::batch::BATCHES;
+
+const MODULES: [(Module, &str); 2] = [(Module::Stock, "item"), (Module::Payment, "customer")];
+/// How many accounts of each shard are looked at: as many as a shard gives in one answer.
+const ACCOUNTS_MAX: u16 = 512;
+/// A shard lists its accounts in the order of their ids, and the digits come right after this character.
+const BEFORE_DIGITS: &str = "/";
+
+/// Checks that the cluster may get a batch.
+///
+/// # Errors
+/// If no batch exists yet and an account has an id that a batch could cover, or if a shard does not answer.
+pub async fn check_batch(handle: &Handle) -> Result<(), Problem> {
+    let pod = match Pod::new(handle, REQUEST_WAIT) {
+        // Without `/v1`, only batches make numbered accounts.
+        Err(Problem { code: Code::NotSupported | Code::UpgradeNeeded, .. }) => return Ok(()),
+        pod => pod?,
+    };
+    if has_batch(&pod).await? {
+        return Ok(());
+    }
+    for (module, kind) in MODULES {
+        if let Some(Account { id, .. }) = numbered_account(&pod, module).await? {
+            let detail = format!(
+                "this cluster has the {kind} {id}, so it may be a real shop, whose later items or customers would start with test \
+                 stock or money: start a test cluster with `kassa up --data kassa-demo --http-port 8400`, or give the pods \
+                 KASSA_ALLOW_TEST_DATA=true"
+            );
+            return Err(Problem::new(Code::NotATestCluster, detail));
+        }
+    }
+    Ok(())
+}
+
+/// Every shard of a module stores all of the module's batches, so the first shard can answer.
+async fn has_batch(pod: &Pod) -> Result<bool, Problem> {
+    for (module, _) in MODULES {
+        let op = LedgerOp::Records { table: BATCHES, after: bytes::Bytes::new(), limit: 1 };
+        let answer = pod.ask(Shard::new(module, 0), op).await?;
+        if matches!(answer, LedgerAnswer::Records { records, .. } if !records.is_empty()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Looks for an account whose id a batch could cover. Skips the accounts of a batch that another request has loaded meanwhile.
+async fn numbered_account(pod: &Pod, module: Module) -> Result<Option<Account>, Problem> {
+    let is_numbered =
+        |it: &Account| batch_index(&it.id).is_some() && it.balance.incarnation() == Incarnation(0);
+    for shard in 0..pod.shards() {
+        let op = LedgerOp::Accounts { after: Some(BEFORE_DIGITS.into()), limit: ACCOUNTS_MAX };
+        if let LedgerAnswer::Accounts { accounts, .. } = pod.ask(Shard::new(module, shard), op).await?
+            && let Some(account) = accounts.into_iter().find(is_numbered)
+        {
+            return Ok(Some(account));
+        }
+    }
+    Ok(None)
+}

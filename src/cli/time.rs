@@ -1,4 +1,4 @@
-//! Parses times as people type them, such as `2026-03-01 14:05` or `10m ago`.
+//! Parses times as people type them, such as `2026-03-01 14:05` or `10min ago`.
 
 use jiff::civil::{Date, Time};
 use jiff::fmt::temporal::Pieces;
@@ -19,7 +19,7 @@ pub fn read(flag: &str, text: &str) -> Result<LedgerTime, Failure> {
     let found = parse(text, &now).map_err(|why| {
         fail::usage(format!(
             "{flag} {text}: {why}\ngive a time such as \"2026-03-01 14:05\", \"2026-03-01 14:05:30 Europe/Berlin\", \
-             2026-03-01T13:05:00Z or \"10m ago\""
+             2026-03-01T13:05:00Z or \"10min ago\""
         ))
     })?;
     let (time, zone) = (ledger_time(found.timestamp()), found.time_zone().iana_name());
@@ -30,6 +30,23 @@ pub fn read(flag: &str, text: &str) -> Result<LedgerTime, Failure> {
         shapes::time(time)
     ));
     Ok(time)
+}
+
+/// Like [`read`], for a time before which data is deleted. Refuses the unit `m`: someone who means months would keep only
+/// minutes.
+///
+/// # Errors
+/// If the text is not a time, or is ambiguous.
+pub fn read_for_deletion(flag: &str, text: &str) -> Result<LedgerTime, Failure> {
+    if has_word(text, "m") {
+        return Err(fail::usage(format!("{flag} {text}: m may be months or minutes: write mo or min")));
+    }
+    read(flag, text)
+}
+
+/// Whether `word` is one of the text's runs of letters.
+fn has_word(text: &str, word: &str) -> bool {
+    text.split(|it: char| !it.is_ascii_alphabetic()).any(|letters| letters == word)
 }
 
 /// Whether the text's meaning depends on the current time, as with "10m ago" or "yesterday".
@@ -44,7 +61,7 @@ fn parse(text: &str, now: &ZonedDateTime) -> Result<ZonedDateTime, &'static str>
     if lower == "now" {
         return Ok(now.clone());
     } else if lower.ends_with("ago") {
-        if text.split(|it: char| !it.is_ascii_alphabetic()).any(|unit| unit == "M") {
+        if has_word(text, "M") {
             return Err("M may be months or minutes: write mo or min");
         }
         return lower.parse::<Span>().and_then(|span| now.checked_add(span)).map_err(|_| NO_TIME);

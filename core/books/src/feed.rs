@@ -5,27 +5,37 @@
 //!
 //! After a restore, the same position may hold another entry. To detect that, a cursor also has each ledger's epoch (a
 //! number that changes at a restore or recovery), and an anchor: the position and a hash of the last entry that was read.
+//!
+//! An order's entry has all its lines, and can be hundreds of times as large as its event. So each answer of a shard is turned
+//! into events as it arrives, and a page keeps no entries.
 
+use super::pages::BYTES_MAX;
 use super::cursor::{Anchor, Cursor};
 use super::{Cluster, Entries, Error, Result, all_shards, entries, heads, seek};
-use futures_util::future::{join_all, try_join_all};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use kassa_contract::ledger::{Head, LedgerOp, LedgerTime, Position};
-use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::Shard;
 use kassa_shop::ledger::{Body, Entry};
-use std::collections::BTreeMap;
 
 /// The most shards that one cursor covers, because a cursor has to fit into a URI.
 pub const SHARDS_MAX: usize = 512;
 /// The most rounds of requests for one page. Each round divides the page's remaining room among the shards that have more
 /// entries.
 const PASSES_MAX: usize = 4;
-/// If the feed is filtered by a [`Selection`], the shards are together asked for at least this many entries at a time,
+/// The most shards that one page asks at a time, which bounds the answers under way. A cluster of the default size is asked in
+/// one go.
+const SHARDS_AT_ONCE: usize = 48;
+/// If the feed is filtered, the shards are together asked for at least this many entries at a time,
 /// since the filter may keep few of them.
 const SCANNED_MIN: usize = 512;
 
-/// Says whether a reader wants an entry.
-pub type Selection<'a> = &'a (dyn Fn(&Entry) -> bool + Sync);
+/// What a page shows of the entries.
+pub struct View<'a, T> {
+    /// Makes the event of an entry in the ledger with this head, or gives `None` if the reader does not want the entry.
+    pub event: &'a (dyn Fn(Shard, &Head, Entry) -> Option<T> + Sync),
+    /// Whether `event` may leave out most entries.
+    pub is_filtered: bool,
+}
 
 /// Where a page of the feed begins.
 #[derive(Clone, Debug)]
@@ -52,16 +62,22 @@ impl Part {
     }
 }
 
-pub struct Events {
-    pub data: Vec<(Shard, Entry)>,
+pub struct Events<T> {
+    pub data: Vec<T>,
     pub cursor: String,
     /// Whether some shard has more entries, or did not answer.
     pub has_more: bool,
     /// Whether a trim may have removed entries between the requested start and this page.
     pub truncated: bool,
-    /// For each shard that went through a restore or a recovery, the number (epoch) that identifies its ledger since then.
-    /// Events derive their `history` field from this number.
-    pub forks: BTreeMap<Shard, u64>,
+}
+
+/// What is kept of an entry until it is known whether the page has room for it.
+struct Found<T> {
+    time: LedgerTime,
+    /// The index of the entry's [`ShardReader`].
+    reader: usize,
+    anchor: Anchor,
+    event: Option<T>,
 }
 
 /// Reads one shard's ledger from a client's position on.
@@ -84,6 +100,34 @@ struct ShardReader {
 }
 
 impl ShardReader {
+    /// Moves past up to `limit` entries. Returns what `view` makes of them, and their stored size. `reader` is this reader's
+    /// index. A shard that does not answer is marked as silent.
+    async fn advance<T>(
+        &mut self,
+        cluster: &impl Cluster,
+        reader: usize,
+        limit: u16,
+        view: &View<'_, T>,
+    ) -> Result<(Vec<Found<T>>, usize)> {
+        let page = match self.read(cluster, limit).await {
+            Err(Error::Unavailable(_)) => {
+                self.is_silent = true;
+                return Ok((Vec::new(), 0));
+            }
+            page => page?,
+        };
+        self.begins_at_floor |= self.next < page.head.floor;
+        (self.epoch, self.next) = (page.head.epoch, page.next.unwrap_or(self.next));
+        (self.has_more, self.head) = (self.next < page.head.end, page.head);
+        let found = page.entries.into_iter().map(|(at, entry)| {
+            let (time, anchor) = (entry.time, Anchor::new(at, &entry, self.width));
+            let is_public = matches!(entry.body, Body::Posting(_) | Body::Batch(_) | Body::Fork(_));
+            let event = is_public.then(|| (view.event)(self.shard, &self.head, entry)).flatten();
+            Found { time, reader, anchor, event }
+        });
+        Ok((found.collect(), page.bytes))
+    }
+
     /// Asks for the next `limit` entries, and makes sure that the ledger is the one that the reader has followed so far.
     async fn read(&mut self, cluster: &impl Cluster, limit: u16) -> Result<Entries> {
         if let Some(anchor) = self.anchor {
@@ -95,17 +139,15 @@ impl ShardReader {
                 return Ok(page);
             }
             page.take_anchor(self.shard, anchor)?;
-            // The answer may have held only the entry that the client already has, because a read from disk can stop at the
-            // end of a stored page. If the ledger has more, ask again below.
+            // The answer may have held only the entry that the client already has, because that entry is large, or a read
+            // from disk has stopped at the end of a stored page. If the ledger has more, ask again below.
             if !page.entries.is_empty() || page.next >= Some(page.head.end) {
                 return Ok(page);
             }
-        }
-        let page = self.ask(cluster, self.next, limit).await?;
-        if self.anchor.is_none() && self.next > page.head.floor {
+        } else if self.next > Position(0) {
             self.find_anchor(cluster).await?;
         }
-        Ok(page)
+        self.ask(cluster, self.next, limit).await
     }
 
     async fn ask(&self, cluster: &impl Cluster, from: Position, limit: u16) -> Result<Entries> {
@@ -119,7 +161,7 @@ impl ShardReader {
     }
 
     /// Sets `anchor` to the entry before `next`, so that later reads can notice a rolled-back ledger. A reader lacks an
-    /// anchor if it starts in the middle of a ledger, or has a cursor from release 0.2.0.
+    /// anchor if it starts in the middle of a ledger, or has a cursor from release 0.2.0. It gets none if that entry is trimmed.
     async fn find_anchor(&mut self, cluster: &impl Cluster) -> Result<()> {
         let from = Position::of_page(Position(self.next.0 - 1).page());
         let limit = u16::try_from(self.next.0 - from.0).expect("a page has few slots");
@@ -130,36 +172,38 @@ impl ShardReader {
     }
 }
 
-/// Returns up to `limit` events from the shards that `part` selects. A cursor remembers its own selection, so `part` must
-/// then be the same or `None`.
+/// Like [`page_in`], with each entry as it is.
+///
+/// # Errors
+/// Those of [`page_in`].
+pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, limit: u16) -> Result<Events<(Shard, Entry)>> {
+    let view = View { event: &|shard, _, entry| Some((shard, entry)), is_filtered: false };
+    page_in(cluster, start, part, limit, &view).await
+}
+
+/// Returns up to `limit` events from the shards that `part` selects, or fewer if their entries reach `BYTES_MAX`. The returned
+/// cursor also advances past the entries that `view` leaves out. A cursor remembers its shards, so `part` must then be the same
+/// or `None`.
 ///
 /// # Errors
 /// If the cursor is invalid or has expired. With `Start::Now` or `Start::Time`, also if any shard does not answer.
-pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, limit: u16) -> Result<Events> {
-    selected_page(cluster, start, part, limit, None).await
-}
-
-/// Like [`page`], but leaves out the entries that `selection` does not want. The returned cursor still advances past them.
-///
-/// # Errors
-/// Those of [`page`].
-pub async fn selected_page(
+pub async fn page_in<T>(
     cluster: &impl Cluster,
     start: &Start,
     part: Option<Part>,
     limit: u16,
-    selection: Option<Selection<'_>>,
-) -> Result<Events> {
+    view: &View<'_, T>,
+) -> Result<Events<T>> {
     let (part, mut places) = begin(cluster, start, part).await?;
-    let mut data = Vec::new();
+    let (mut data, mut bytes) = (Vec::new(), 0);
     for _ in 0..PASSES_MAX {
         let room = usize::from(limit) - data.len();
         let mut open: Vec<&mut ShardReader> =
             places.iter_mut().filter(|it| it.has_more && !it.is_silent).collect();
-        if room == 0 || open.is_empty() {
+        if room == 0 || bytes >= BYTES_MAX || open.is_empty() {
             break;
         }
-        take(cluster, &mut open, room, selection, &mut data).await?;
+        bytes += take(cluster, &mut open, room, view, &mut data).await?;
     }
     let mut before = 0;
     let shards = places
@@ -167,7 +211,6 @@ pub async fn selected_page(
         .map(|it| (it.epoch.wrapping_sub(std::mem::replace(&mut before, it.epoch)).cast_signed(), it.next));
     let anchors: Vec<_> = places.iter().map(|place| place.anchor).collect();
     let cursor = Cursor::Feed { part: (part.i, part.n), shards: shards.collect() }.encode_with(&anchors);
-    let forks = places.iter().filter_map(|place| Some((place.shard, place.head.fork()?))).collect_tree();
     let trimmed = places.iter().map(|place| place.head.trimmed).max().unwrap_or_default();
     let truncated = match start {
         Start::Beginning => trimmed.0 > 0,
@@ -176,7 +219,7 @@ pub async fn selected_page(
         // is only now read from its beginning.
         Start::Now | Start::Cursor(_) => places.iter().any(|place| place.begins_at_floor),
     };
-    Ok(Events { data, cursor, has_more: places.iter().any(|place| place.has_more), truncated, forks })
+    Ok(Events { data, cursor, has_more: places.iter().any(|place| place.has_more), truncated })
 }
 
 async fn begin(
@@ -193,7 +236,8 @@ async fn begin(
             heads(cluster, &shards, &LedgerOp::Head).await?.iter().map(|(it, _)| (it.epoch, it.end)).collect()
         }
         Start::Time(time) => {
-            let found = try_join_all(shards.iter().map(|&shard| seek(cluster, shard, *time))).await?;
+            let seeks: Vec<_> = shards.iter().map(|&shard| seek(cluster, shard, *time)).collect();
+            let found: Vec<_> = stream::iter(seeks).buffered(SHARDS_AT_ONCE).try_collect().await?;
             found.into_iter().map(|(next, head)| (head.epoch, next)).collect()
         }
         Start::Cursor(text) => {
@@ -231,48 +275,30 @@ async fn begin(
     Ok((chosen, shards.into_iter().zip(found).zip(anchors).map(place).collect()))
 }
 
-/// Appends up to `room` entries to `data`, oldest first. Each shard is asked for an equal share, so that a busy shard cannot
-/// crowd out the others.
-async fn take(
+/// Appends up to `room` events to `data`, oldest first. Each shard is asked for an equal share, so that a busy shard cannot
+/// crowd out the others. Returns the stored size of the entries that were read.
+async fn take<T>(
     cluster: &impl Cluster,
     places: &mut [&mut ShardReader],
     room: usize,
-    selection: Option<Selection<'_>>,
-    data: &mut Vec<(Shard, Entry)>,
-) -> Result<()> {
-    let scanned = if selection.is_some() { room.max(SCANNED_MIN) } else { room };
+    view: &View<'_, T>,
+    data: &mut Vec<T>,
+) -> Result<usize> {
+    let scanned = if view.is_filtered { room.max(SCANNED_MIN) } else { room };
     let limit = u16::try_from(scanned.div_ceil(places.len())).unwrap_or(u16::MAX);
-    let asked: Vec<_> = places.iter_mut().map(|place| place.read(cluster, limit)).collect();
-    let mut found = Vec::new();
-    for (n, answer) in join_all(asked).await.into_iter().enumerate() {
-        let (place, page) = match answer {
-            Ok(page) => (&mut places[n], page),
-            Err(Error::Unavailable(_)) => {
-                places[n].is_silent = true;
-                continue;
-            }
-            Err(error) => return Err(error),
-        };
-        place.begins_at_floor |= place.next < page.head.floor;
-        (place.epoch, place.next) = (page.head.epoch, page.next.unwrap_or(place.next));
-        (place.has_more, place.head) = (place.next < page.head.end, page.head);
-        found.extend(page.entries.into_iter().map(|(at, entry)| (n, at, entry)));
-    }
-    found.sort_by_key(|(n, at, entry)| (entry.time, *n, *at));
-    let is_selected = |entry: &Entry| selection.is_none_or(|wants| wants(entry));
-    let first_left = (0..found.len()).filter(|n| is_selected(&found[*n].2)).nth(room);
+    let asked: Vec<_> = places.iter_mut().enumerate().map(|(n, it)| it.advance(cluster, n, limit, view)).collect();
+    let answers: Vec<_> = stream::iter(asked).buffer_unordered(SHARDS_AT_ONCE).try_collect().await?;
+    let bytes = answers.iter().map(|(_, bytes)| bytes).sum();
+    let mut found: Vec<_> = answers.into_iter().flat_map(|(found, _)| found).collect();
+    found.sort_by_key(|it| (it.time, it.reader, it.anchor.at));
+    let first_left = (0..found.len()).filter(|n| found[*n].event.is_some()).nth(room);
     let left = found.split_off(first_left.unwrap_or(found.len()));
-    for (n, at, _) in left {
-        (places[n].next, places[n].has_more) = (places[n].next.min(at), true);
+    for Found { reader: n, anchor, .. } in left {
+        (places[n].next, places[n].has_more) = (places[n].next.min(anchor.at), true);
     }
-    let last_of_shards: BTreeMap<_, _> = found.iter().map(|(n, at, entry)| (*n, (*at, entry))).collect_tree();
-    for (n, (at, entry)) in last_of_shards {
-        places[n].anchor = Some(Anchor::new(at, entry, places[n].width));
+    for Found { reader: n, anchor, event, .. } in found {
+        places[n].anchor = Some(anchor);
+        data.extend(event);
     }
-    let shown = found
-        .into_iter()
-        .filter(|(.., entry)| matches!(entry.body, Body::Posting(_) | Body::Batch(_) | Body::Fork(_)))
-        .filter(|(.., entry)| is_selected(entry));
-    data.extend(shown.map(|(n, _, entry)| (places[n].shard, entry)));
-    Ok(())
+    Ok(bytes)
 }

@@ -13,7 +13,8 @@
 //! - [`backup`] copies records and ledgers, and [`backup::restore`] builds a new cluster from the copy.
 //! - [`recovery`] makes stock agree with payment after most disks were lost.
 //! - [`trim`] drops old entries.
-//! - [`spill`] sorts more than fits in memory, and a [`period`] limits what a command reads.
+//! - [`spill`] sorts more than fits in memory, and a [`period`] limits what a command reads. `windows` reads a range of one
+//!   ledger in bounded memory.
 
 pub mod audit;
 pub mod backup;
@@ -33,26 +34,23 @@ pub mod spill;
 #[cfg(test)]
 mod tests;
 pub mod trim;
+mod windows;
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use kassa_contract::ledger::{
-    Account, AccountId, Head, LedgerAnswer, LedgerOp, LedgerTime, Position, Unfinished,
+    Account, AccountId, Head, LedgerAnswer, LedgerOp, Position, Unfinished,
 };
 use kassa_contract::level::Level;
 use kassa_contract::orders::Order;
 use kassa_protocols::ids::{Module, Shard};
-use kassa_shop::ledger::{self, Entry};
-use std::ops::Range;
+use kassa_shop::ledger::Entry;
+use windows::{Windows, read, seek};
 
 /// The limit that asks a shard for as many entries or accounts as it will send.
 const ALL: u16 = u16::MAX;
 /// The most retries of a read that returns no entries. A shard that has just moved to another pod returns none for a moment.
 const ATTEMPTS_MAX: u32 = 20;
-/// A ledger is stored in pages of several entries. This is the number of pages that are requested at a time (a *window*),
-/// which is the most that one answer holds.
-const WINDOW_PAGES: u64 = ledger::PAGES_MAX as u64;
-pub(crate) const WINDOWS_MAX: usize = 8;
 
 /// Sends requests to the leaders of a cluster's shards.
 #[expect(
@@ -152,6 +150,8 @@ struct Entries {
     head: Head,
     entries: Vec<(Position, Entry)>,
     next: Option<Position>,
+    /// The size of the entries as they are stored.
+    bytes: usize,
 }
 
 impl Entries {
@@ -175,9 +175,17 @@ async fn entries(cluster: &impl Cluster, shard: Shard, op: LedgerOp) -> Result<E
     let LedgerAnswer::Entries { head, entries, next } = cluster.ask(shard, op).await? else {
         return Err(unexpected(shard));
     };
-    let decode =
-        |(at, stored): (_, Bytes)| Ok((at, Entry::decode(&stored).map_err(|_| Error::Damaged(shard, at))?));
-    Ok(Entries { head, entries: entries.into_iter().map(decode).collect::<Result<_>>()?, next })
+    let bytes = stored_bytes(&entries);
+    let decoded = entries.into_iter().map(|(at, stored)| Ok((at, decode(shard, at, &stored)?)));
+    Ok(Entries { head, entries: decoded.collect::<Result<_>>()?, next, bytes })
+}
+
+fn decode(shard: Shard, at: Position, stored: &[u8]) -> Result<Entry> {
+    Entry::decode(stored).map_err(|_| Error::Damaged(shard, at))
+}
+
+fn stored_bytes(entries: &[(Position, Bytes)]) -> usize {
+    entries.iter().map(|(_, stored)| stored.len()).sum()
 }
 
 /// Calls `each` with every account for which the shard stores a record.
@@ -208,77 +216,4 @@ async fn scan_orders(cluster: &impl Cluster, shard: Shard, mut each: impl FnMut(
             return Ok(());
         }
     }
-}
-
-/// Calls `each` with the entries of a shard in `range`, until `each` returns `false`. Returns the position where reading stopped.
-///
-/// A busy leader is slow to answer, so several ranges of pages (*windows*) are requested at once. Their number starts at one
-/// and doubles, because `each` may stop early.
-async fn read(
-    cluster: &impl Cluster,
-    shard: Shard,
-    range: Range<Position>,
-    mut each: impl FnMut(Position, Entry) -> bool,
-) -> Result<Position> {
-    let (mut from, mut at_once) = (range.start, 1);
-    while from < range.end {
-        for (at, stored) in read_windows(cluster, shard, &mut from, range.end, at_once).await? {
-            if !each(at, Entry::decode(&stored).map_err(|_| Error::Damaged(shard, at))?) {
-                return Ok(at);
-            }
-        }
-        at_once = WINDOWS_MAX.min(2 * at_once);
-    }
-    Ok(from)
-}
-
-/// Reads up to `count` windows of [`WINDOW_PAGES`] pages concurrently, from `from` up to `end`. Returns their encoded
-/// entries, and advances `from` past them.
-pub(crate) async fn read_windows(
-    cluster: &impl Cluster,
-    shard: Shard,
-    from: &mut Position,
-    end: Position,
-    count: usize,
-) -> Result<Vec<(Position, Bytes)>> {
-    let mut windows = Vec::new();
-    while *from < end && windows.len() < count {
-        let until = Position::of_page(from.page() + WINDOW_PAGES).min(end);
-        windows.push(read_window(cluster, shard, std::mem::replace(from, until)..until));
-    }
-    Ok(try_join_all(windows).await?.into_iter().flatten().collect())
-}
-
-async fn read_window(
-    cluster: &impl Cluster,
-    shard: Shard,
-    window: Range<Position>,
-) -> Result<Vec<(Position, Bytes)>> {
-    let (mut found, mut from, mut attempts) = (Vec::new(), window.start, 0);
-    while from < window.end {
-        let LedgerAnswer::Entries { head, entries, next } =
-            cluster.ask(shard, LedgerOp::Entries { from, limit: ALL }).await?
-        else {
-            return Err(unexpected(shard));
-        };
-        if head.floor > from {
-            return Err(Error::Trimmed(shard));
-        }
-        found.extend(entries.into_iter().filter(|(at, _)| *at < window.end));
-        match next.filter(|next| *next > from) {
-            Some(next) => (from, attempts) = (next, 0),
-            None if attempts == ATTEMPTS_MAX => return Err(Error::Damaged(shard, from)),
-            None => {
-                attempts += 1;
-                cluster.pause().await;
-            }
-        }
-    }
-    Ok(found)
-}
-
-/// Returns the position of a shard's first entry at or after `time`, or else the ledger's end. Also returns the ledger's head.
-pub(crate) async fn seek(cluster: &impl Cluster, shard: Shard, time: LedgerTime) -> Result<(Position, Head)> {
-    let Entries { head, next, .. } = entries(cluster, shard, LedgerOp::Seek(time)).await?;
-    Ok((read(cluster, shard, next.unwrap_or_default()..head.end, |_, entry| entry.time < time).await?, head))
 }

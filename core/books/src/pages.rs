@@ -14,7 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The most requests to shards for one page. A page that needs more is returned short.
 pub(super) const CALLS_MAX: usize = 64;
-/// A page of orders ends once it has reached this many bytes of JSON.
+/// A page ends once its orders have this many bytes of JSON, or once the entries that were read for it have this stored size.
 pub(super) const BYTES_MAX: usize = 1 << 20;
 /// A page of items ends once its items have this many locations in all, which take roughly [`BYTES_MAX`] bytes of JSON.
 const PAGE_LOCATIONS_MAX: usize = 128 * LOCATIONS_MAX;
@@ -96,17 +96,19 @@ pub async fn list(
 }
 
 /// An account's entries, newest first. Each entry links to the previous one, so a page costs the same however long the history
-/// is. `None` if there is no such account.
+/// is. The page keeps only what `show` makes of each entry, which may have all lines of an order. `None` if there is no such
+/// account.
 ///
 /// # Errors
 /// If the shard does not answer, or the cursor is of another account or another history.
-pub async fn statement(
+pub async fn statement<T>(
     cluster: &impl Cluster,
     module: Module,
     id: &AccountId,
     cursor: Option<&str>,
     limit: u16,
-) -> Result<Option<Page<Entry>>> {
+    show: impl Fn(Entry) -> Option<T>,
+) -> Result<Option<Page<T>>> {
     let (shard, hash) = (home(cluster, module, id), xxh3_64(format!("{module}/{id}").as_bytes()));
     let mut anchor = None;
     let (epoch, mut next, mut has_older) = match cursor.map(Cursor::decode_with_anchors).transpose()? {
@@ -131,10 +133,10 @@ pub async fn statement(
         }
         Some(_) => return Err(Error::BadCursor),
     };
-    let mut data = Vec::new();
+    let (mut data, mut bytes) = (Vec::new(), 0);
     for _ in 0..CALLS_MAX {
         let limit = room(limit, data.len());
-        let Some(from) = next.filter(|_| limit > 0) else { break };
+        let Some(from) = next.filter(|_| limit > 0 && bytes < BYTES_MAX) else { break };
         let page = entries(cluster, shard, LedgerOp::History { from, limit }).await?;
         let is_own = |(_, entry): &(_, Entry)| entry.posting().is_some_and(|posting| posting.account == *id);
         if page.head.epoch != epoch {
@@ -144,8 +146,8 @@ pub async fn statement(
         }
         has_older &= page.entries.iter().all(|(_, entry)| entry.posting().is_some_and(|it| it.version > 1));
         anchor = page.entries.last().map(|(at, entry)| Anchor::new(*at, entry, 1)).or(anchor);
-        data.extend(page.entries.into_iter().map(|(_, entry)| entry));
-        next = page.next;
+        data.extend(page.entries.into_iter().filter_map(|(_, entry)| show(entry)));
+        (next, bytes) = (page.next, bytes + page.bytes);
     }
     Ok(Some(Page {
         data,
@@ -201,9 +203,14 @@ pub async fn orders(
         if from.is_some() && orders.is_empty() {
             return Err(Error::CursorExpired);
         }
-        bytes += orders.iter().map(Order::bytes).sum::<usize>();
-        data.extend(orders);
-        from = next;
+        let mut orders = orders.into_iter();
+        while bytes < BYTES_MAX
+            && let Some(order) = orders.next()
+        {
+            bytes += order.bytes();
+            data.push(order);
+        }
+        from = orders.next().map(|left| Ref::of(&left.name)).or(next);
         if from.is_none() || room(limit, data.len()) == 0 || bytes >= BYTES_MAX {
             break;
         }

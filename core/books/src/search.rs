@@ -6,6 +6,7 @@ use super::cursor::Cursor;
 use super::pages::{self, BYTES_MAX, CALLS_MAX, Page};
 use super::{Cluster, Error, Result, shards_of, unexpected};
 use futures_util::future::try_join_all;
+use futures_util::stream::{FuturesUnordered, TryStreamExt};
 use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::{Account, LedgerAnswer, LedgerOp};
 use kassa_contract::level::Level;
@@ -19,6 +20,8 @@ use std::collections::VecDeque;
 const SPARE_KEYS: usize = 8;
 /// How many orders one page looks at to find those of an item, for which there is no index.
 const ORDERS_SCANNED: usize = 512;
+/// How many shards are asked for their orders at a time. One answer with large orders takes about 1 MiB of memory.
+const FETCHES_AT_ONCE: usize = 8;
 /// The most items that one page of [`low_stock`] looks at.
 const ITEMS_SCANNED_MAX: u16 = 8_192;
 
@@ -38,8 +41,7 @@ pub async fn find_orders(
     let mut shards: Vec<_> =
         shards_of(cluster, Module::Payment).map(|it| ShardSearch::new(it, after)).collect();
     let mut merged = merge(cluster, &mut shards, &search, scanned).await?;
-    let fetches: Vec<_> = shards.iter_mut().map(|shard| shard.fetch_orders(cluster)).collect();
-    try_join_all(fetches).await?;
+    let mut fetched_bytes = prefetch(cluster, &mut shards, &merged).await?;
 
     let (mut data, mut bytes, mut calls) = (Vec::new(), 0, 0);
     while let Some((key, no)) =
@@ -48,7 +50,9 @@ pub async fn find_orders(
         let shard = &mut shards[no];
         if shard.fetched.is_empty() {
             calls += 1;
-            shard.fetch_orders(cluster).await?;
+            // Once a page's worth is fetched, further orders might not get onto the page. Fetch only the one that will.
+            let count = if fetched_bytes < BYTES_MAX { scanned } else { 1 };
+            fetched_bytes += shard.fetch_orders(cluster, count).await?;
         }
         let order = shard.fetched.pop_front().ok_or_else(|| unexpected(shard.shard))?;
         (after, bytes) = (key, bytes + order.bytes());
@@ -115,6 +119,31 @@ async fn merge(
     Ok(merged)
 }
 
+/// Fetches the shards' first orders concurrently, beginning with the shards that come first in `merged`. Asks no further shard
+/// once the orders would fill a page. Returns their size.
+async fn prefetch(
+    cluster: &impl Cluster,
+    shards: &mut [ShardSearch],
+    merged: &VecDeque<(SortKey, usize)>,
+) -> Result<usize> {
+    let mut unasked: Vec<_> = shards.iter_mut().map(Some).collect();
+    let (mut fetches, mut bytes) = (FuturesUnordered::new(), 0);
+    for (_, no) in merged {
+        let Some(shard) = unasked[*no].take() else { continue };
+        if fetches.len() == FETCHES_AT_ONCE {
+            bytes += fetches.try_next().await?.unwrap_or_default();
+        }
+        if bytes >= BYTES_MAX {
+            break;
+        }
+        fetches.push(shard.fetch_orders(cluster, merged.len()));
+    }
+    while let Some(more) = fetches.try_next().await? {
+        bytes += more;
+    }
+    Ok(bytes)
+}
+
 /// One shard's part in a search. An order passes from `keys` through `unfetched` to `fetched`.
 struct ShardSearch {
     shard: Shard,
@@ -153,17 +182,16 @@ impl ShardSearch {
         Ok(())
     }
 
-    async fn fetch_orders(&mut self, cluster: &impl Cluster) -> Result<()> {
-        if self.unfetched.is_empty() {
-            return Ok(());
-        }
-        let op = LedgerOp::OrdersAt(self.unfetched.clone());
+    /// Fetches up to `count` orders, and returns their size.
+    async fn fetch_orders(&mut self, cluster: &impl Cluster, count: usize) -> Result<usize> {
+        let op = LedgerOp::OrdersAt(self.unfetched.iter().take(count).copied().collect());
         let LedgerAnswer::Orders { orders, .. } = cluster.ask(self.shard, op).await? else {
             return Err(unexpected(self.shard));
         };
         self.unfetched.drain(..orders.len());
+        let bytes = orders.iter().map(Order::bytes).sum();
         self.fetched.extend(orders);
-        Ok(())
+        Ok(bytes)
     }
 }
 

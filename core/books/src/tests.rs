@@ -7,6 +7,7 @@ mod commerce;
 mod corrections;
 mod export_periods;
 mod forged;
+mod large_orders;
 mod orders;
 mod restore;
 
@@ -14,8 +15,10 @@ use super::cut::Settled;
 use super::feed::Start;
 use super::period::Period;
 use super::spill::{Scratch, WithScratch};
+use super::windows::WINDOW_PAGES;
 use super::*;
 use futures_util::FutureExt;
+use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::request::Answer;
 use kassa_protocols::ids::{Ballot, Incarnation, OpId, PodId, ShardNo, TxnId};

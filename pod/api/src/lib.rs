@@ -85,6 +85,9 @@ pub struct Limits {
     pub requests_in_flight_max: usize,
     /// The most bytes in the bodies of all unanswered requests. Further requests with a body get 429.
     pub bodies_bytes_max: usize,
+    /// The most pages of lists, statements, searches and the feed that are put together at a time, on both of a pod's ports.
+    /// Further requests for a page wait for `queue_wait`, and then get 429.
+    pub pages_max: usize,
     /// The most requests that are served at a time. The others wait in a queue.
     pub served_max: usize,
     /// How long a request may wait in the queue before it gets 429.
@@ -103,6 +106,7 @@ impl Default for Limits {
             connections_max: 4_096,
             requests_in_flight_max: 8_192,
             bodies_bytes_max: 32 << 20,
+            pages_max: 32,
             served_max: 256,
             queue_wait: Duration::from_millis(600),
             idle_wait: Duration::from_secs(75),

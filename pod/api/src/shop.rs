@@ -9,6 +9,7 @@ use super::problem::{Code, Problem};
 use super::request_metrics::{CHECKOUT, OTHER, Rejected, RequestMetrics};
 use super::search_limit::SearchLimit;
 use super::trace_sampler::TraceSampler;
+use super::v1::lists::{Read, Taken};
 use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome, test_data};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
@@ -19,6 +20,7 @@ use kassa_runtime::failpoint;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
 /// The most requests that read the ledger at a time.
 const READERS_SERVED_MAX: usize = 4;
@@ -49,6 +51,10 @@ pub struct Shop {
     searches: SearchLimit,
     /// A separate limit for lookups of items and customers, which a shop makes far more often than any other request.
     lookups: LookupLimit,
+    /// The memory budget for pages, with one permit per page. A page that waits for a shard passes its slot in `readers` or
+    /// `searches` on, but keeps its memory, and so its permit.
+    pages: Semaphore,
+    queue_wait: Duration,
     /// The memory budget for request bodies, with one permit per byte.
     pub(super) bodies: Arc<Semaphore>,
     metrics: RequestMetrics,
@@ -68,6 +74,8 @@ impl Shop {
             readers: ConcurrencyLimit::new(READERS_MAX, READERS_SERVED_MAX, limits.queue_wait),
             searches: SearchLimit::new(limits.queue_wait),
             lookups: LookupLimit::new(limits.queue_wait),
+            pages: Semaphore::new(limits.pages_max),
+            queue_wait: limits.queue_wait,
             bodies: Arc::new(Semaphore::new(limits.bodies_bytes_max)),
             metrics: RequestMetrics::default(),
             allows_test_data: false,
@@ -156,10 +164,29 @@ impl Shop {
     {
         let served = match cost {
             Cost::Lookup { ids } => self.lookups.serve(ids, self.limit.served(), read).await,
-            Cost::Page => self.readers.serve(read).await,
-            Cost::Search => self.searches.serve(|| self.occupancy().0 > 0, read()).await,
+            Cost::Page => self.readers.serve(|| self.within_page_budget(read())).await,
+            Cost::Search => self.searches.serve(|| self.occupancy().0 > 0, self.within_page_budget(read())).await,
         };
         served.unwrap_or_else(|| Err(outcome::overloaded()))
+    }
+
+    /// Runs a read of `/v1` for the operators' port. It does not queue behind the shops' reads, and shares only their memory.
+    ///
+    /// # Errors
+    /// If the read fails, or the pod has no memory for another page.
+    pub async fn read_for_operator(&self, read: Read, taken: Taken) -> Result<Response, Problem> {
+        match read.cost(&taken) {
+            Cost::Lookup { .. } => read.answer(&self.handle, taken).await,
+            Cost::Page | Cost::Search => self.within_page_budget(read.answer(&self.handle, taken)).await,
+        }
+    }
+
+    async fn within_page_budget(
+        &self,
+        page: impl Future<Output = Result<Response, Problem>>,
+    ) -> Result<Response, Problem> {
+        let _permit = timeout(self.queue_wait, self.pages.acquire()).await.map_err(|_| outcome::overloaded())?;
+        page.await
     }
 
     /// Checks all `orders` out at once. Monitoring counts each as a request for one checkout.
@@ -199,6 +226,30 @@ mod tests {
     use kassa_protocols::ids::OpId;
     use kassa_runtime::clock::Clock;
     use kassa_runtime::handle::Event;
+
+    #[tokio::test(start_paused = true)]
+    async fn pages_that_wait_for_shards_keep_their_memory() {
+        let (handle, _events) = Handle::channel(16, Clock::start());
+        let shop = Shop::new(handle, &Limits { pages_max: 2, ..Limits::default() }, Gate::OPEN);
+        let status = async |cost, ms| {
+            let work = async || {
+                tokio::time::sleep(Duration::from_millis(ms)).await;
+                Ok(StatusCode::OK.into_response())
+            };
+            shop.read(cost, work).await.into_response().status().as_u16()
+        };
+        for (first_ms, others) in [(100, 200), (1_200, 429)] {
+            let statuses = tokio::join!(
+                biased;
+                status(Cost::Page, first_ms),
+                status(Cost::Search, first_ms),
+                status(Cost::Page, 0),
+                status(Cost::Search, 0),
+                status(Cost::Lookup { ids: 1 }, 0)
+            );
+            assert_eq!(statuses, (200, 200, others, others, 200));
+        }
+    }
 
     #[tokio::test]
     async fn many_checkouts_are_shed_together_and_counted_one_by_one() {

@@ -13,14 +13,14 @@ use kassa_terminal::fail::Exit;
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
-  kassa backup /mnt/backups/shop           backs up ./kassa-data; a later run copies only what is new
+  kassa backup /mnt/backups/shop           backs up ./kassa-data; a later run copies the new entries and the carts
   kassa backup s3://shop/kassa --follow    stays at most 10 s behind, until it is stopped
   kassa backup s3://shop/kassa --keep 90d  also drops what no restore of the last 90 days needs
 
 The cluster keeps selling. `kassa restore` makes a new cluster as of any time between the first run and the last.
 For S3, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
 With tokens, KASSA_TOKEN needs the right `operate`.
-On TERM or INT, --follow updates the backup once more, within 20 s.
+On TERM or INT, --follow copies the new entries and then the carts, within 20 s.
 --keep drops files too early if the clocks of both this machine and the cluster are ahead. On one machine, they are one clock.
 Exit codes: 0 the backup is up to date; 1 files were found damaged and a new range of times has begun, or the last run of --follow has failed;
 3 the backup could not be made, or --keep has not finished.")]
@@ -31,7 +31,7 @@ pub struct BackupArgs {
     /// Keep running: copy new ledger entries every five seconds, the carts once a day, and all records when much has changed
     #[arg(long)]
     follow: bool,
-    /// Copy all records again. That makes later restores faster, and their unpaid carts newer
+    /// Copy all records again. That makes later restores faster
     #[arg(long)]
     full: bool,
     /// Keep the last PERIOD restorable, such as 90d, 12h, 6mo or 10y, and drop the files that only older restores need

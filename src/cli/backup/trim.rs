@@ -27,7 +27,7 @@ The command first reads the whole backup, and audits the cluster. It refuses boo
 The audit of a large shop needs disk space in TMPDIR.
 With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct TrimArgs {
-    /// Drop the entries before this time, such as 2026-03-01 or "90d ago"; "3mo ago" is months, and "3m ago" minutes. Local time, unless it names a zone
+    /// Drop the entries before this time, such as 2026-03-01, "90d ago" or "3mo ago". Local time, unless it names a zone
     #[arg(long, value_name = "TIME")]
     before: String,
     /// The backup that must have these entries
@@ -50,7 +50,7 @@ pub struct TrimArgs {
 /// If the time is in the future, the backup lacks the entries, the books do not balance, or the cluster does not answer.
 pub fn run(args: &TrimArgs) -> anyhow::Result<Exit> {
     let place = args.backup.as_deref().map(Location::parse).transpose()?;
-    let before = time::read("--before", &args.before)?;
+    let before = time::read_for_deletion("--before", &args.before)?;
     let books = LiveBooks::connect(&args.cluster)?;
     let (now, shown) = (books.now()?, shapes::time(before));
     if before > now {

@@ -2,6 +2,7 @@
 
 mod audited_periods;
 mod bucket;
+mod carts;
 mod commerce;
 mod damage;
 mod forks;
@@ -436,6 +437,20 @@ fn a_trim_drops_only_what_the_backup_has() {
         expect(0, &mut shop.restore("new", &[])).contains("with 1 checkouts"),
         "what was trimmed stays so"
     );
+}
+
+#[test]
+fn a_trim_refuses_a_unit_that_may_be_months_or_minutes() {
+    let shop = Shop::start(1);
+    let trim = |before| shop.operate(&["trim", "--without-backup", "--before", before]);
+    for unclear in ["1m ago", "1 m ago", "1M ago", "1y6m ago"] {
+        assert!(expect(2, &mut trim(unclear)).contains("write mo or min"), "{unclear}");
+    }
+    for clear in ["1mo ago", "90min ago", "2 months ago", "2020-03-01 America/Lima"] {
+        expect(0, &mut trim(clear));
+    }
+    // A command that deletes nothing still reads minutes.
+    expect(0, &mut shop.operate(&["export", "entries", "--from", "1m ago"]));
 }
 
 #[test]

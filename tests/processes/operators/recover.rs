@@ -128,7 +128,7 @@ fn a_trim_refuses_the_books_of_an_old_copy_of_payment_until_it_is_told() {
     };
     let refused = trim(3, &["now"]);
     assert!(refused.contains("item \"mug\"") && refused.contains("--despite-audit"), "{refused}");
-    let early = trim(3, &["3m ago", "--dry-run"]);
+    let early = trim(3, &["3min ago", "--dry-run"]);
     assert!(
         early.contains("drop the 0 entries before") && early.contains("keep the last 3 minutes"),
         "{early}"

@@ -88,7 +88,7 @@ impl Shop {
 
     /// The cursor after the newest entry of the first item, or why `cursor` is refused.
     fn statement(&self, cursor: Option<&str>) -> kassa_books::Result<Option<String>> {
-        let page = wait(pages::statement(self, Module::Stock, &self.items[0].0, cursor, 1))?;
+        let page = wait(pages::statement(self, Module::Stock, &self.items[0].0, cursor, 1, Some))?;
         Ok(page.expect("the item exists").cursor)
     }
 }

@@ -249,7 +249,7 @@ async fn check_accounts(port: &Port, seen: &Seen) -> Result<(), String> {
                 let batches = entries()
                     .filter_map(|it| if let Body::Batch(batch) = &it.body { Some(batch) } else { None });
                 check_account(account, own.last().and_then(|it| it.posting()), batches)?;
-                let statement = pages::statement(port, module, &account.id, None, 1_000)
+                let statement = pages::statement(port, module, &account.id, None, 1_000, Some)
                     .await
                     .map_err(|error| error.to_string())?;
                 if !statement.is_some_and(|statement| statement.data.iter().rev().eq(own)) {

@@ -111,8 +111,7 @@ pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyh
 
         let as_of = closing.map_or(settled.cut.time, |to| LedgerTime(to.0 - 1));
         say(&format!("exported {} records as of {}", out.count, time(as_of)));
-        warn_of_missing_rows(&books, &settled, table, period);
-        Ok(Exit::Done)
+        Ok(report_missing_rows(&books, &settled, table, period))
     })
 }
 
@@ -154,19 +153,25 @@ fn check_closing_time(books: &Books, settled: &Settled, to: LedgerTime) -> Resul
     Err(fail::impossible(format!("the accounts of {} are not known: {why}", time(to))))
 }
 
-fn warn_of_missing_rows(books: &Books, settled: &Settled, table: Table, period: Period) {
+/// Says which rows the export lacks. The export has failed if `--from` asked for rows that are trimmed. Without that flag, it
+/// is of whatever the ledger still has.
+fn report_missing_rows(books: &Books, settled: &Settled, table: Table, period: Period) -> Exit {
     let (began, now) = (settled.cut.began(), settled.cut.time);
     if period.to.is_some_and(|to| to.0 > now.0 + 1) || period.from > Some(now) {
         say(&format!("incomplete: the period had not ended at {}", time(now)));
     }
-    let Some(rows) = table.trimmed_rows() else { return };
+    let Some(rows) = table.trimmed_rows() else { return Exit::Done };
     if period.times().start < settled.horizon {
         say(&format!(
             "incomplete: the ledger is trimmed up to {}, so the earlier {rows} are left out\n{}",
             time(settled.horizon),
             books.where_trimmed_entries_are()
         ));
+        if period.from.is_some() {
+            return Exit::Wrong;
+        }
     } else if period.from.is_some_and(|from| from < began) {
         say(&format!("the ledger began at {}, and has no earlier {rows}", time(began)));
     }
+    Exit::Done
 }

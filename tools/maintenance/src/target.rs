@@ -8,7 +8,7 @@ use kassa_runtime::failpoint;
 use kassa_terminal::exit::say;
 use kassa_terminal::fail::{self, Failure};
 use object_store::local::LocalFileSystem;
-use object_store::{GetResultPayload, ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion};
+use object_store::{GetResult, GetResultPayload, ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion};
 use percent_encoding::percent_decode_str;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -187,6 +187,14 @@ impl Store {
         }
     }
 
+    /// `None` if there is no such file.
+    async fn get(&self, name: &str) -> Result<Option<GetResult>> {
+        match self.objects().get(&name.into()).await {
+            Err(object_store::Error::NotFound { .. }) => Ok(None),
+            found => found.map(Some).map_err(|error| self.unavailable(&error)),
+        }
+    }
+
     async fn put(&self, name: &str, bytes: Bytes) -> Result<PutResult> {
         let written = match &self.backend {
             Backend::Directory { files, .. } => files.put(&name.into(), bytes.into()).await,
@@ -198,10 +206,7 @@ impl Store {
     /// Fails if the manifest is not the one that this store last read or wrote.
     async fn check_unchanged(&self) -> Result<()> {
         // Use GET, because the answer to a HEAD has no body that could explain an error.
-        let found = match self.objects().get(&MANIFEST.into()).await {
-            Err(object_store::Error::NotFound { .. }) => None,
-            found => found.map_err(|error| self.unavailable(&error))?.meta.e_tag,
-        };
+        let found = self.get(MANIFEST).await?.and_then(|found| found.meta.e_tag);
         if found == self.version.borrow().as_ref().and_then(|it| it.e_tag.clone()) {
             return Ok(());
         }
@@ -210,13 +215,6 @@ impl Store {
         Err(Error::Unavailable(format!(
             "{MANIFEST} has changed meanwhile: another `kassa backup` may write there"
         )))
-    }
-
-    /// Replaces the manifest unless another process has changed it, on storage without conditional writes. The check and the
-    /// write are not atomic.
-    async fn replace_if_unchanged(&self, bytes: Bytes) -> Result<PutResult> {
-        self.check_unchanged().await?;
-        self.put(MANIFEST, bytes).await
     }
 
     /// Replaces the manifest by a conditional write. If the write is refused although the manifest is unchanged, retries
@@ -230,7 +228,7 @@ impl Store {
         };
         let refusal = match put(self.toggles_quotes.get()).await {
             // The user has set AWS_CONDITIONAL_PUT=disabled.
-            Err(NotImplemented { .. }) => return self.replace_if_unchanged(bytes.clone()).await,
+            Err(NotImplemented { .. }) => return self.put(MANIFEST, bytes.clone()).await,
             Err(refusal @ (Precondition { .. } | AlreadyExists { .. })) => refusal,
             written => return written.map_err(|error| self.unavailable(&error)),
         };
@@ -278,10 +276,7 @@ async fn read_file(mut file: File, bytes: u64) -> io::Result<Bytes> {
 
 impl Target for Store {
     async fn read(&self, name: &str) -> Result<Option<Bytes>> {
-        let found = match self.objects().get(&name.into()).await {
-            Err(object_store::Error::NotFound { .. }) => None,
-            found => Some(found.map_err(|error| self.unavailable(&error))?),
-        };
+        let found = self.get(name).await?;
         if name == MANIFEST {
             let version = found
                 .as_ref()
@@ -311,8 +306,10 @@ impl Target for Store {
 
     async fn replace_manifest(&self, bytes: Bytes) -> Result<()> {
         failpoint::hit("backup.before-manifest");
+        // Check even before a conditional write, because some servers, such as Garage, ignore the condition and report success.
+        self.check_unchanged().await?;
         let written = match &self.backend {
-            Backend::Directory { .. } => self.replace_if_unchanged(bytes).await?,
+            Backend::Directory { .. } => self.put(MANIFEST, bytes).await?,
             Backend::Bucket(bucket) => self.replace_in_bucket(bucket, bytes).await?,
         };
         self.version.replace(Some(written.into()));

@@ -30,7 +30,7 @@ pub async fn each<W, F>(
 /// `None` if no entry has this position.
 pub async fn entry(cluster: &impl Cluster, shard: Shard, at: Position) -> Result<Option<Entry>> {
     for _ in 0..=ATTEMPTS_MAX {
-        let Entries { head, mut entries, next } =
+        let Entries { head, mut entries, next, .. } =
             entries(cluster, shard, LedgerOp::Entries { from: at, limit: 1 }).await?;
         if head.floor > at {
             return Err(Error::Trimmed(shard));

@@ -9,9 +9,9 @@ use super::format::{Copied, Entries, File, History, Node, Part, Tail, Trim};
 use super::index::{self, Tree};
 use super::{Result, Sizes, Target};
 use crate::cut::{Closed, Cut};
-use crate::{Cluster, WINDOWS_MAX, all_shards, heads, read_windows, seek, unexpected};
+use crate::{Cluster, Windows, all_shards, heads, seek, stored_bytes, unexpected};
 use futures_util::future::try_join_all;
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, Position};
 use kassa_protocols::ids::Shard;
 use std::cell::Cell;
@@ -20,14 +20,19 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// Two shards are copied at a time, so that reading from the cluster overlaps with writing to the backup.
 const SHARDS_AT_ONCE: usize = 2;
+/// How many shards are read at a time for the tail. Each may take a few windows more than the tail has room for.
+const TAIL_SHARDS_AT_ONCE: usize = 8;
 
 /// Returns the end position of each ledger at this cut, and a hash of its last entry. [`are_continued`] later uses these to
 /// check that no ledger was rolled back.
 pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
     let end = async |(&shard, Closed { head, .. }): (&Shard, &Closed)| {
-        let mut from = Position::of_page(Position(head.end.0.saturating_sub(1)).page()).max(head.floor);
+        let from = Position::of_page(Position(head.end.0.saturating_sub(1)).page()).max(head.floor);
         let mut copied = Copied { epoch: head.epoch, end: head.end, last: None };
-        copied.advance(head.end, &read_windows(cluster, shard, &mut from, head.end, 1).await?);
+        let mut last_page = Windows::new(shard, from..head.end);
+        while let Some(entries) = last_page.next(cluster).await? {
+            copied.advance(head.end, &entries);
+        }
         Ok(copied)
     };
     try_join_all(cut.shards.iter().map(end)).await
@@ -91,7 +96,7 @@ pub async fn extend(
     let mut replaced = Vec::new();
     if !new.is_empty() {
         if history.tail.len() >= sizes.tail_files {
-            let new_bytes = new.iter().map(|(_, entries)| bytes(entries) as u64).sum();
+            let new_bytes = new.iter().map(|(_, entries)| stored_bytes(entries) as u64).sum();
             let merged = files_to_merge(&history.tail, new_bytes, sizes);
             replaced = history.tail.split_off(history.tail.len() - merged);
             new = read_tail(files.target(), &replaced).await?.into_iter().chain(new).collect();
@@ -167,10 +172,6 @@ impl Copied {
     }
 }
 
-fn bytes(entries: &Entries) -> usize {
-    entries.iter().map(|(_, stored)| stored.len()).sum()
-}
-
 /// The new entries of all shards, or `None` if they take more than `room` bytes.
 async fn read_few(
     cluster: &impl Cluster,
@@ -180,15 +181,16 @@ async fn read_few(
 ) -> Result<Option<Tail>> {
     let taken = Cell::new(0);
     let read = async |(copied, &(shard, end)): (&Copied, &(Shard, Position))| {
-        let (mut from, mut entries) = (copied.end, Entries::new());
-        while from < end && taken.get() <= room {
-            let more = read_windows(cluster, shard, &mut from, end, 1).await?;
-            taken.set(taken.get() + bytes(&more) as u64);
+        let (mut windows, mut entries) = (Windows::new(shard, copied.end..end), Entries::new());
+        while taken.get() <= room
+            && let Some(more) = windows.next(cluster).await?
+        {
+            taken.set(taken.get() + stored_bytes(&more) as u64);
             entries.extend(more);
         }
         Result::Ok((shard, entries))
     };
-    let new = try_join_all(ledgers.iter().zip(ends).map(read)).await?;
+    let new = stream::iter(ledgers.iter().zip(ends)).map(read).buffered(TAIL_SHARDS_AT_ONCE).try_collect().await?;
     Ok((taken.get() <= room).then_some(new))
 }
 
@@ -225,11 +227,11 @@ async fn seal_shard(
     mut entries: Entries,
     sizes: Sizes,
 ) -> Result<Vec<Node>> {
-    let (mut tree, mut from) = (Tree::new("ledgers", shard, sizes), copied.end);
-    while from < end || !entries.is_empty() {
-        entries.extend(read_windows(cluster, shard, &mut from, end, WINDOWS_MAX).await?);
-        if from >= end || bytes(&entries) >= sizes.part_bytes {
-            copied.advance(from, &entries);
+    let (mut tree, mut windows) = (Tree::new("ledgers", shard, sizes), Windows::new(shard, copied.end..end));
+    while windows.position() < end || !entries.is_empty() {
+        entries.extend(windows.next(cluster).await?.unwrap_or_default());
+        if windows.position() >= end || stored_bytes(&entries) >= sizes.part_bytes {
+            copied.advance(windows.position(), &entries);
             if let Some(&(last, _)) = entries.last() {
                 let file = files.write(&tree.folder, &entries).await?;
                 tree.push(files, Node::of_data(Part { shard, last: Some(last), file })).await?;

@@ -105,7 +105,7 @@ pub struct Sizes {
     /// The tail's largest size. Beyond it the tail is *sealed*: its entries move into separate files for each shard.
     pub tail_bytes: u64,
     /// How many recent scans (full copies of all records) are kept for each unbroken range of time, in addition to the
-    /// range's first scan. As many scans of carts are kept.
+    /// range's first scan. As many recent scans of carts are kept, and one for each of as many days.
     pub scans: usize,
 }
 

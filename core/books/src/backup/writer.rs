@@ -7,7 +7,7 @@
 //! It stays as it is, and the next update of the backup (a *run*) begins another.
 
 use super::files::{self, NewFiles, Serial};
-use super::format::{Copied, File, History, Manifest};
+use super::format::{Copied, File, History, Manifest, Scan};
 use super::inventory::{Comparison, Damage, Inventory};
 use super::scan::{self, Scanned};
 use super::{Error, MANIFEST, Result, Scope, Sizes, Target, index, ledgers};
@@ -59,6 +59,15 @@ struct Update {
     /// they list, once the manifest is written.
     dropped: Vec<File>,
     added_bytes: u64,
+}
+
+/// Clears [`Writer::is_scanning`] when a scan ends, also if the scan is cancelled.
+struct Scanning<'a>(&'a Cell<bool>);
+
+impl Drop for Scanning<'_> {
+    fn drop(&mut self) {
+        self.0.set(false);
+    }
 }
 
 /// # Errors
@@ -228,11 +237,11 @@ impl<'a, T: Target> Writer<'a, T> {
         if is_waiting || self.is_scanning.replace(true) {
             return Ok(());
         }
+        let _scanning = Scanning(&self.is_scanning);
         self.scanned.take();
         self.count_before_scan.set(self.count.get());
         let scanned =
             files.unless_failed(scan::scan(cluster, &files, scope, self.sizes, &mut progress).await).await;
-        self.is_scanning.set(false);
         self.scanned.replace(Some(scanned?));
         self.written.set(self.written.get() + files.bytes());
         Ok(())
@@ -320,8 +329,19 @@ impl<'a, T: Target> Writer<'a, T> {
             kept = if is_close { kept } else { scan.from };
             is_close
         });
-        let of_carts = cart_scans.drain(..cart_scans.len().saturating_sub(self.sizes.scans));
-        surplus.chain(of_carts).map(|scan| scan.index).collect()
+        surplus.chain(self.thin_out_cart_scans(cart_scans)).map(|scan| scan.index).collect()
+    }
+
+    /// Keeps the newest [`Sizes::scans`] scans of carts, and one for each of as many days. Otherwise a few restarts of
+    /// `--follow`, which each add a scan, would push out the daily scans. Returns the others.
+    fn thin_out_cart_scans(&self, scans: &mut Vec<Scan>) -> Vec<Scan> {
+        let day = |scan: &Scan| scan.from.day();
+        let (today, mut kept_day) = (scans.last().map_or(0, day), None);
+        let older = scans.len().saturating_sub(self.sizes.scans);
+        let is_surplus = |scan: &mut Scan| {
+            day(scan) + self.sizes.scans as u64 <= today || kept_day.replace(day(scan)) == Some(day(scan))
+        };
+        scans.extract_if(..older, is_surplus).collect()
     }
 
     /// Returns the manifest on which the next change builds. If the last update failed to write its manifest, retries that

@@ -3,7 +3,7 @@
 use super::{lookups, positions};
 use crate::cut::Settled;
 use crate::period::Period;
-use crate::{Cluster, Error, Result, WINDOWS_MAX, read_windows, shapes};
+use crate::{Cluster, Result, Windows, decode, shapes};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderName, Payment, Ref};
 use kassa_contract::request::UserId;
@@ -34,12 +34,10 @@ pub async fn each_entry_row(
     period: Period,
     mut each: impl FnMut(EntryRow) -> bool,
 ) -> Result<()> {
-    let mut unread = positions(cluster, settled, shard, period).await?;
-    while unread.start < unread.end {
-        let mut entries = Vec::new();
-        for (at, stored) in read_windows(cluster, shard, &mut unread.start, unread.end, WINDOWS_MAX).await? {
-            entries.push(Entry::decode(&stored).map_err(|_| Error::Damaged(shard, at))?);
-        }
+    let mut windows = Windows::new(shard, positions(cluster, settled, shard, period).await?);
+    while let Some(found) = windows.next(cluster).await? {
+        let decoded = found.into_iter().map(|(at, stored)| decode(shard, at, &stored));
+        let mut entries = decoded.collect::<Result<Vec<_>>>()?;
         entries.retain(|entry| super::is_exported(settled, entry));
         // A refund's entry lacks the reference, and the sale may be older than the period. The order's record has the
         // reference, which never changes once the order is paid.

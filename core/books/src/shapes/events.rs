@@ -16,7 +16,7 @@ pub struct Event {
     id: String,
     source: &'static str,
     /// The entry's kind with the prefix `kassa.`, such as `kassa.stock.sold`.
-    r#type: String,
+    pub r#type: String,
     /// The thing that has changed: `items/`, `locations/`, `customers/` or `batches/`, followed by its id. For the event that
     /// marks a restore or a recovery, the subject is `history`.
     subject: String,

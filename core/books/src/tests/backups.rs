@@ -245,6 +245,18 @@ fn without_keep_the_manifest_stays_small_and_full_scans_become_rare() {
 }
 
 #[test]
+fn frequent_scans_of_carts_leave_one_for_each_recent_day() {
+    let files = Files::default();
+    let mut follower = Follower::start(&files, Level::COMMERCE, None);
+    for hour in (24..4 * 24).step_by(4) {
+        follower.shop.0.advance(hour * DAY_MS / 24);
+        follower.scan(Scope::Carts);
+    }
+    let hours: Vec<_> = files.history().cart_scans.iter().map(|scan| scan.from.0 * 24 / DAY_MS).collect();
+    assert_eq!(hours, [48, 72, 88, 92]);
+}
+
+#[test]
 fn format_1_is_written_until_the_upgrade_and_then_continued_in_format_2() {
     let files = Files::default();
     let mut follower = Follower::start(&files, Level::LEDGER, Some(keep(10, false)));

@@ -27,7 +27,7 @@ pub use entry::{
 };
 pub use moves::{Move, MoveKind, Moves, Pool};
 pub use orders::{Decision, DecisionAdded, OrderEvent};
-pub use reads::{ColdRead, PAGES_MAX, Read, list_records};
+pub use reads::{ColdRead, PAGES_MAX, READ_BYTES_MAX, Read, list_records};
 pub use restore::import_account;
 
 use super::record::{Key, RECORD_VERSION, body, decode, encode, key_in};

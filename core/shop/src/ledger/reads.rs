@@ -5,7 +5,7 @@
 //! trim deletes the page meanwhile, the reader asks again.
 
 use super::accounts::{Accounts, decode_account};
-use super::{Entry, Ledger, page_key};
+use super::{Entry, Ledger, PAGE_BYTES, page_key};
 use crate::context::{Listed, View};
 use crate::record::{DECODES, body, key_in};
 use bytes::Bytes;
@@ -13,9 +13,13 @@ use kassa_contract::ledger::{AccountId, Head, LedgerAnswer, LedgerOp, LedgerTime
 use kassa_protocols::ids::Shard;
 use kassa_protocols::tables::Disk;
 
-/// The most pages that one read visits. A read also ends once its entries reach `BYTES_MAX`.
+/// The most pages that one read visits.
 pub const PAGES_MAX: usize = 32;
-const BYTES_MAX: usize = 256 << 10;
+/// A read ends once its entries reach this size.
+pub const READ_BYTES_MAX: usize = 256 << 10;
+/// A read of few entries ends sooner: at this many bytes for each entry of its limit, which is more than most entries have. So a
+/// reader that divides its limit among all shards also divides the bytes.
+const BYTES_PER_ENTRY: usize = 512;
 /// The most accounts in one answer. Reading them blocks the event loop for a millisecond or two.
 const ACCOUNTS_MAX: u16 = 512;
 /// The most raw records in one answer. These are cheaper than accounts, since they are not decoded.
@@ -144,9 +148,11 @@ fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Byt
         }
     };
     let kept = |at: Option<Position>| at.filter(|at| *at >= head.floor);
+    // A read from the start of a page always gets to that page's last entry, which the feed relies on to find its anchor.
+    let bytes_max = (usize::from(limit) * BYTES_PER_ENTRY).clamp(PAGE_BYTES, READ_BYTES_MAX);
     let (mut entries, mut next, mut bytes) = (Vec::new(), kept(Some(from)), 0);
     let (mut page, mut slots, mut pages) = (None, Vec::new(), 0);
-    while let Some(at) = next.filter(|at| *at < head.end && entries.len() < limit.into() && bytes < BYTES_MAX)
+    while let Some(at) = next.filter(|at| *at < head.end && entries.len() < limit.into() && bytes < bytes_max)
     {
         if page != Some(at.page()) {
             pages += 1;

@@ -17,12 +17,12 @@ use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, RawQuery};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
-use kassa_books::feed::{self, Part, Selection, Start};
+use kassa_books::feed::{self, Part, Start, View};
 use kassa_books::pages;
 use kassa_books::search::low_stock;
 use kassa_books::shapes::{Customer, Entry, Event, Item, ItemOrCustomer, List, Order};
-use kassa_contract::event::{self, event_type};
-use kassa_contract::ledger::AccountId;
+use kassa_contract::event;
+use kassa_contract::ledger::{AccountId, Head};
 use kassa_contract::level::Level;
 use kassa_contract::request::{ItemId, Refusal, UserId};
 use kassa_contract::v1::Declined;
@@ -146,9 +146,10 @@ impl Read {
                     Some(location) => location_account(handle, &pod, ids.account(), location).await?,
                     None => ids.account(),
                 };
-                let page = pages::statement(&pod, module, &id, query.cursor.as_deref(), query.limit).await?;
+                let (cursor, show) = (query.cursor.as_deref(), |entry| Entry::of(&entry));
+                let page = pages::statement(&pod, module, &id, cursor, query.limit, show).await?;
                 let page = page.ok_or_else(|| not_found(module, &id))?;
-                let list = List::new(page.data.iter().filter_map(Entry::of), page.cursor);
+                let list = List::new(page.data, page.cursor);
                 respond_with_list(&List { truncated: page.truncated, ..list })
             }
             Self::Orders => {
@@ -239,16 +240,14 @@ async fn events(pod: &Pod, cluster_id: &str, query: Query) -> Result<List<Event>
         return Err(query::bad("part", &what));
     }
     let start = query.cursor.map(Start::Cursor).or(query.from).unwrap_or(Start::Beginning);
-    let has_type = |entry: &kassa_shop::ledger::Entry| {
-        let name = Entry::of(entry).map(|entry| event_type(entry.kind));
-        name.is_some_and(|name| query.types.iter().any(|pattern| event::matches(pattern, &name)))
+    let is_filtered = !query.types.is_empty();
+    let event = |shard, head: &Head, entry| {
+        let event = Event::of(shard, &entry)?;
+        let is_wanted = !is_filtered || query.types.iter().any(|pattern| event::matches(pattern, &event.r#type));
+        is_wanted.then(|| event.in_history(cluster_id, head.fork()))
     };
-    let selection = (!query.types.is_empty()).then_some(&has_type as Selection<'_>);
-    let page = feed::selected_page(pod, &start, query.part, query.limit, selection).await?;
-    let events = page.data.iter().filter_map(|(shard, entry)| {
-        Some(Event::of(*shard, entry)?.in_history(cluster_id, page.forks.get(shard).copied()))
-    });
-    Ok(List { has_more: page.has_more, truncated: page.truncated, ..List::new(events, Some(page.cursor)) })
+    let page = feed::page_in(pod, &start, query.part, query.limit, &View { event: &event, is_filtered }).await?;
+    Ok(List { has_more: page.has_more, truncated: page.truncated, ..List::new(page.data, Some(page.cursor)) })
 }
 
 /// Returns the id of the account that holds the units of `sku` at `location`. Fails if the item or the location does not exist.

@@ -6,7 +6,7 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use kassa_api::REQUEST_WAIT;
+use kassa_api::{REQUEST_WAIT, Shop};
 use kassa_api::problem::{Code, Problem};
 use kassa_api::v1::{Pod, check_ledger, encode_answer, lists};
 use kassa_books::backup::levels;
@@ -22,6 +22,7 @@ use kassa_runtime::{Handle, clock};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long `/ledger/today` waits for a shard's sales of the day. The wait is short, because the console polls this route often,
@@ -29,10 +30,11 @@ use std::time::Duration;
 const TODAY_WAIT: Duration = Duration::from_secs(2);
 const DAY_MS: u64 = 86_400_000;
 
-pub fn routes() -> Router<Handle> {
+pub fn routes(shop: &Arc<Shop>) -> Router<Handle> {
     let mut router = Router::new();
     for (path, read, _) in lists::ROUTES {
-        let answer = async move |State(handle): State<Handle>, taken| read.answer(&handle, taken).await;
+        let shop = shop.clone();
+        let answer = async move |taken| shop.read_for_operator(read, taken).await;
         router = router.route(path, get(answer));
     }
     router

@@ -40,7 +40,7 @@ pub fn operators(cluster: Arc<Cluster>) -> Router {
         .route("/scale/{pods}", post(async move |State(handle), Path(pods), modules| scale(handle, pods, modules, statefulset).await))
         .route("/metrics", get(async move || metrics(sources.clone()).await))
         .route("/forget/{pod}", post(forget))
-        .merge(super::ledger::routes())
+        .merge(super::ledger::routes(&cluster.sources.shop))
         .merge(of_cluster(cluster))
         .fallback(async || {
             Problem::new(

@@ -24,6 +24,8 @@ const CONNECTION_BYTES: u64 = 64 * KIB;
 /// The memory of a request, including its state in the node. The value allows for a checkout, which holds several copies of its
 /// list of items.
 const REQUEST_BYTES: u64 = 8 * KIB;
+/// The memory of a page of a list, a statement, a search or the feed: its rows, and the shards' answers that are under way.
+const PAGE_BYTES: u64 = 4 * MIB;
 /// The memory of one cart edit that a shard keeps in order to send it later to an unreachable replica.
 const JOURNAL_ENTRY_BYTES: u64 = 100;
 /// The memory of one watermark. A stock shard keeps one for each payment shard: the transaction id below which that payment shard
@@ -111,14 +113,14 @@ impl Limits {
         Self { api: kassa_api::Limits::default(), node, links: kassa_fabric::Room::USUAL }
     }
 
-    fn parts(&mut self, size: Size) -> [Part<'_>; 10] {
+    fn parts(&mut self, size: Size) -> [Part<'_>; 11] {
         let Self { api, node, links } = self;
         let Size { peers, shards, .. } = size;
         let part = |limit, each, least| Part { limit, each, least };
         [
             part(&mut api.connections_max, CONNECTION_BYTES, 384),
             part(&mut node.requests_max, REQUEST_BYTES, 512),
-            part(&mut node.records_bytes_max, 1, 16 * MIB),
+            part(&mut node.records_bytes_max, 1, 8 * MIB),
             // `history_bytes_max` limits the log entries that each shard keeps for lagging replicas. The pod has `2 * shards`
             // logs, for payment and stock. Only entries from before the last checkpoint count here, since `log_bytes_max` covers
             // the newer ones. A shard lets those older entries fill only a quarter of `history_bytes_max`, hence the 4.
@@ -130,6 +132,8 @@ impl Limits {
             // when a link comes up.
             part(&mut links.backlog_bytes_max, 2 * peers, 6 * MIB),
             part(&mut api.bodies_bytes_max, DECODED_TIMES, kassa_api::V1_BODY_BYTES_MAX),
+            // Two pages, so that one that waits for a shard does not keep all other readers out.
+            part(&mut api.pages_max, PAGE_BYTES, 2),
             part(&mut api.requests_in_flight_max, 0, 512),
         ]
     }
@@ -216,6 +220,7 @@ mod tests {
         assert_eq!(limits.fit(THREE, 256 * MIB), Ok(true));
         assert!(limits.api.connections_max >= 390, "{limits:?}");
         assert!(limits.node.requests_max >= 530, "{limits:?}");
+        assert_eq!(limits.api.pages_max, 2);
         assert!(usual().fit(THREE, 200 * MIB).is_err());
     }
 }

@@ -3,6 +3,7 @@
 use axum::body::{Body, Bytes};
 use axum::http::request::Parts;
 use axum::http::{Method, Request, Response};
+use futures_util::{StreamExt, stream};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -11,6 +12,7 @@ use hyper_util::rt::TokioIo;
 use kassa_books::backup::format::sha256;
 use rustls::ServerConfig;
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::runtime::{Builder, Runtime};
 use tokio_rustls::TlsAcceptor;
@@ -26,6 +28,12 @@ pub struct State {
     pub quirk: Box<Quirk>,
     /// Further headers of the answer to an upload.
     pub upload_headers: Vec<(&'static str, &'static str)>,
+    /// Whether an upload succeeds whatever its `If-Match` or `If-None-Match`.
+    pub ignores_conditions: bool,
+    /// Says whether the connection is lost in the middle of the answer to this request.
+    pub breaks_off: Box<dyn FnMut(&Parts) -> bool + Send>,
+    /// The objects as another writer leaves them during the next upload of a data file.
+    pub overtaken_by: Option<BTreeMap<String, Bytes>>,
 }
 
 pub struct Bucket {
@@ -39,7 +47,7 @@ impl Bucket {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let port = listener.local_addr().unwrap().port();
-        let state = State { objects: BTreeMap::new(), quirk: Box::new(|_| None), upload_headers: Vec::new() };
+        let state = State { objects: BTreeMap::new(), quirk: Box::new(|_| None), upload_headers: Vec::new(), ignores_conditions: false, breaks_off: Box::new(|_| false), overtaken_by: None };
         let state = Arc::new(Mutex::new(state));
         let shared = state.clone();
         let service = service_fn(move |request: Request<Incoming>| {
@@ -47,7 +55,9 @@ impl Bucket {
             async move {
                 let (head, body) = request.into_parts();
                 let body = body.collect().await?.to_bytes();
-                hyper::Result::Ok(state.lock().unwrap().answer(&head, body).unwrap_or_else(error))
+                let mut state = state.lock().unwrap();
+                let answer = state.answer(&head, body).unwrap_or_else(error);
+                hyper::Result::Ok(if (state.breaks_off)(&head) { answer.map(|_| broken_body()) } else { answer })
             }
         });
         let tls = tls.map(|config| TlsAcceptor::from(Arc::new(config)));
@@ -94,10 +104,14 @@ impl State {
             self.objects.remove(&key);
             Response::builder().status(204).body(Body::empty())
         } else if request.method == Method::PUT {
+            if let Some(objects) = self.overtaken_by.take_if(|_| key.ends_with(".kassa")) {
+                self.objects = objects;
+            }
             let tag = self.objects.get(&key).map(|stored| sha256(stored));
             let differs =
                 header(request, "if-match").is_some_and(|it| Some(it.trim_matches('"')) != tag.as_deref());
-            if differs || header(request, "if-none-match").is_some() && tag.is_some() {
+            let exists = header(request, "if-none-match").is_some() && tag.is_some();
+            if (differs || exists) && !self.ignores_conditions {
                 return Err(PRECONDITION_FAILED);
             }
             let response =
@@ -124,6 +138,15 @@ impl State {
         });
         format!("<ListBucketResult>{}</ListBucketResult>", rows.collect::<String>())
     }
+}
+
+fn broken_body() -> Body {
+    let lost = async {
+        // The server sends the head and the first byte while it waits for more.
+        tokio::task::yield_now().await;
+        Err(io::Error::other("the connection is lost"))
+    };
+    Body::from_stream(stream::iter([Ok("<")]).chain(stream::once(lost)))
 }
 
 fn error((status, code, message): Refusal) -> Response<Body> {

@@ -111,7 +111,9 @@ fn a_backup_gives_the_exports_and_the_report_from_before_a_trim() {
     );
 
     for (code, arguments) in [
-        (0, &["export", "orders", "--from", &between][..]),
+        (1, &["export", "orders", "--from", &between][..]),
+        (1, &["export", "entries", "--from", &between]),
+        (0, &["export", "entries"]),
         (0, &["report", "--day", &between[..10]]),
         (3, &["export", "items", "--to", &between]),
     ] {
@@ -121,7 +123,9 @@ fn a_backup_gives_the_exports_and_the_report_from_before_a_trim() {
             "{told}"
         );
     }
-    assert!(!succeed(shop.operate(&["export", "orders", "--from", &end])).said.contains("trimmed"));
+    for (table, from) in [("orders", &end), ("entries", &end), ("shipments", &between)] {
+        assert!(!succeed(shop.operate(&["export", table, "--from", from])).said.contains("trimmed"));
+    }
 
     // No restore needs the trimmed entries any more, but an export must not go on without them.
     let of_entries = files(Path::new(&shop.path("backup/files/tail")));

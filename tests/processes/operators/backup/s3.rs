@@ -6,6 +6,7 @@ use crate::operators::certificates::self_signed;
 use axum::http::Method;
 use axum::http::request::Parts;
 use kassa_testkit::{Process, eventually, expect, kassa};
+use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 use std::sync::Arc;
@@ -17,11 +18,11 @@ pub fn at(bucket: &Bucket, mut command: Command) -> Command {
     command
 }
 
-fn backup(shop: &Shop, bucket: &Bucket, flags: &[&str]) -> Command {
+pub fn backup(shop: &Shop, bucket: &Bucket, flags: &[&str]) -> Command {
     at(bucket, shop.operate(&[&["backup", "s3://shop/a"], flags].concat()))
 }
 
-fn audit(shop: &Shop, bucket: &Bucket) -> Command {
+pub fn audit(shop: &Shop, bucket: &Bucket) -> Command {
     let mut command = at(bucket, kassa());
     command.args(["audit", "s3://shop/a"]).env("TMPDIR", shop.dir.path());
     command
@@ -98,6 +99,39 @@ fn a_backup_outlasts_more_than_ten_failures_in_a_row_and_warns_of_expiry_and_ver
     ];
     let told = expect(0, &mut backup(&shop, &bucket, &[]));
     assert_eq!([told.matches("monthly").count(), told.matches("keeps versions").count()], [1, 1], "{told}");
+}
+
+#[test]
+fn reads_and_listings_whose_answers_break_off_are_repeated() {
+    let (shop, bucket) = (Shop::start(1), Bucket::start(None));
+    expect(0, &mut backup(&shop, &bucket, &[]));
+    shop.buy("1");
+    for mut command in [backup(&shop, &bucket, &[]), audit(&shop, &bucket)] {
+        let mut seen = BTreeSet::new();
+        bucket.state().breaks_off =
+            Box::new(move |request| request.method == Method::GET && seen.insert(request.uri.to_string()));
+        expect(0, &mut command);
+    }
+    assert!(expect(0, &mut audit(&shop, &bucket)).contains("with 1 checkouts"));
+}
+
+#[test]
+fn a_writer_that_is_overtaken_fails_even_if_the_server_ignores_conditions() {
+    let (shop, bucket) = (Shop::start(1), Bucket::start(None));
+    bucket.state().ignores_conditions = true;
+    expect(0, &mut backup(&shop, &bucket, &[]));
+    let before = bucket.state().objects.clone();
+    // Record what the second of two further writers leaves. Then let the first run again, and meet that.
+    expect(0, &mut backup(&shop, &bucket, &[]));
+    shop.buy("1");
+    expect(0, &mut backup(&shop, &bucket, &["--full"]));
+    let of_second = std::mem::replace(&mut bucket.state().objects, before);
+    bucket.state().overtaken_by = Some(of_second.clone());
+
+    let told = expect(3, &mut backup(&shop, &bucket, &[]));
+    assert!(told.contains("another `kassa backup` may write there"), "{told}");
+    assert!(of_second.iter().all(|(key, stored)| bucket.state().objects.get(key) == Some(stored)));
+    assert!(expect(0, &mut audit(&shop, &bucket)).contains("with 1 checkouts"));
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! `kassa backup --follow`: updates the backup every few seconds, and retries when the cluster or the target fails. A signal ends
-//! the command after one last run.
+//! the command after one last run, which copies the new entries and then the carts.
 
 use super::keep;
-use super::keeper::{Keeper, withdraw};
+use super::keeper::{Keeper, age_of_carts, withdraw};
 use crate::target::{Location, Use};
 use kassa_books::backup::format::{History, Manifest};
 use kassa_books::backup::retention::Policy;
@@ -51,6 +51,8 @@ struct RunState {
     last: RefCell<Option<(Manifest, Instant)>>,
     /// The error that was last shown to the user. `None` while runs succeed.
     problem: RefCell<Option<String>>,
+    /// Whether the last run has committed its entries, so that only the carts are left to copy.
+    has_last_entries: Cell<bool>,
 }
 
 /// Keeps the backup up to date until a signal arrives, and then updates it one last time. Returns early on an error that no
@@ -73,6 +75,14 @@ pub async fn follow(
         }
     };
     let missing = match state.history() {
+        Some((history, _)) if state.has_last_entries.get() => {
+            say(&format!(
+                "the backup has every order and balance, but {}: {why}\n\
+                 to save the newer carts, run `kassa backup` while the cluster still has its data",
+                age_of_carts(&history)
+            ));
+            return Ok(Exit::Done);
+        }
         Some((history, _)) => format!("what has happened since {}", shapes::time(history.until)),
         None => "what has happened since its last whole run, if there was one".to_owned(),
     };
@@ -99,7 +109,8 @@ async fn follow_until_stopped(
     let follower = Follower { cluster, keeper: &keeper, state, compared_at, wants_scan };
     let ended = tokio::select! {
         ended = follower.run_until_stopped(stop) => ended,
-        error = follower.scan_for_ever() => Err(error),
+        // A scan that began before the signal may have missed edits of carts, and would hold up the last run's own scan.
+        Some(error) = stop.or_cancel(follower.scan_for_ever()) => Err(error),
         never = follower.clean_up_for_ever() => match never {},
     };
     Ok(ended.map_err(|error| store.failure(&error))?)
@@ -136,7 +147,29 @@ impl Follower<'_> {
         while !self.attempt(true).await? {
             sleep(LAST_RUN_AGAIN_AFTER).await;
         }
-        Ok(())
+        self.state.has_last_entries.set(true);
+        self.copy_carts().await
+    }
+
+    /// Tries until the carts are copied, or no retry can succeed.
+    async fn copy_carts(&self) -> Result<()> {
+        loop {
+            match async { self.keeper.copy_carts(&self.connect().await?).await }.await {
+                Ok(manifest) => {
+                    print::line(&format!("copied the carts\n{}", self.keeper.summary(&manifest)));
+                    return Ok(());
+                }
+                Err(error @ (Error::Cluster(_) | Error::Unavailable(_))) => {
+                    self.state.problem.replace(Some(self.keeper.store.failure(&error).to_string()));
+                }
+                Err(error) => {
+                    // The backup is damaged or taken over, or the cluster has gone back. So the entries are in doubt too.
+                    self.state.last.take();
+                    return Err(error);
+                }
+            }
+            sleep(LAST_RUN_AGAIN_AFTER).await;
+        }
     }
 
     /// Tries one run, and returns whether the backup is now up to date. Tells the user when runs start or stop failing. Returns

@@ -3,12 +3,12 @@
 use super::keep;
 use crate::target::Store;
 use indicatif::HumanBytes;
-use kassa_books::backup::format::Manifest;
+use kassa_books::backup::format::{History, Manifest};
 use kassa_books::backup::inventory::Damage;
 use kassa_books::backup::retention::{Dropped, Policy};
 use kassa_books::backup::upkeep::Upkeep;
 use kassa_books::backup::writer::Writer;
-use kassa_books::backup::{Error, Result, Sizes};
+use kassa_books::backup::{Error, Result, Scope, Sizes};
 use kassa_books::shapes;
 use kassa_client::books::Remote;
 use kassa_client::progress;
@@ -26,6 +26,7 @@ pub struct Keeper<'a> {
     /// The end time of each history (range of restorable time) whose damage was already reported to the user.
     reported: RefCell<Vec<LedgerTime>>,
     has_ended_a_range: Cell<bool>,
+    has_scanned: Cell<bool>,
 }
 
 impl<'a> Keeper<'a> {
@@ -46,12 +47,27 @@ impl<'a> Keeper<'a> {
             policy,
             reported: RefCell::default(),
             has_ended_a_range: Cell::new(false),
+            has_scanned: Cell::new(false),
         })
     }
 
     /// Whether the newest history was found damaged, so that this command had to begin a new range of restorable times.
     pub const fn has_ended_a_range(&self) -> bool {
         self.has_ended_a_range.get()
+    }
+
+    /// Whether one of the updates so far has copied all records, which include the carts.
+    pub const fn has_scanned(&self) -> bool {
+        self.has_scanned.get()
+    }
+
+    /// Copies the carts, whose edits are in no ledger, and adds them to the backup by one more update. No other scan may be
+    /// under way.
+    pub async fn copy_carts(&self, remote: &Remote) -> Result<Manifest> {
+        self.writer.scan_only(remote, Scope::Carts, progress::show("copying the carts")).await?;
+        let ran = self.writer.run(remote, &remote.origin, progress::show("copying the ledger")).await;
+        self.report_damage(remote).await;
+        Ok(announce(remote, ran?).await)
     }
 
     /// Updates the backup once, and then checks that no file is lost. If a file of the newest range of restorable time is
@@ -107,6 +123,7 @@ impl<'a> Keeper<'a> {
         let scan_and_run = async || {
             self.report_damage(remote).await;
             self.writer.scan(remote, progress::show("scanning")).await?;
+            self.has_scanned.set(true);
             run().await
         };
         let scans_first = wants_scan || self.writer.newest_damage().is_some();
@@ -158,6 +175,12 @@ impl<'a> Keeper<'a> {
             lacks.unwrap_or_default()
         )
     }
+}
+
+/// Says how old the newest carts in the backup are.
+pub fn age_of_carts(history: &History) -> String {
+    let scanned = history.scans.iter().chain(&history.cart_scans).map(|scan| scan.from).max();
+    format!("its unpaid carts are as of {}", shapes::time(scanned.unwrap_or_default()))
 }
 
 /// Tells the cluster how far its backup has come.

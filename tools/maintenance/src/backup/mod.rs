@@ -25,7 +25,7 @@ use kassa_terminal::print;
 use keeper::Keeper;
 
 /// Brings the backup up to date, and prints which times it can restore. `full` asks for a new copy of all records, besides
-/// the new ledger entries. With `follows`, continues until a signal arrives. With `keep`, drops what has expired.
+/// the new ledger entries and the carts. With `follows`, continues until a signal arrives. With `keep`, drops what has expired.
 ///
 /// # Errors
 /// If the cluster or the target fails, or the manifest there is damaged or of another cluster.
@@ -75,16 +75,21 @@ async fn run_once(
     let failure = |error| store.failure(&error);
     let keeper = Keeper::open(&store, &remote, policy).await.map_err(failure)?;
     let mut manifest = keeper.run_and_compare(&remote, full).await.map_err(failure)?;
+    // Retention comes before the carts, which may need the room. Its failure does not keep them out of the backup.
+    let mut retained = Ok(());
     if policy.is_some() {
-        manifest = apply_retention(&keeper, &remote, manifest).await.map_err(|error| {
-            fail::impossible(format!(
-                "the backup is up to date, but --keep has not finished: {}",
-                failure(error)
-            ))
-        })?;
+        retained = apply_retention(&keeper, &remote, &manifest).await.map(|kept| manifest = kept);
     } else if let Err(error) = keeper.writer.delete_unlisted().await {
         say(&format!("warning: files that the backup no longer needs cannot be deleted: {}", failure(error)));
     }
+    if !keeper.has_scanned() {
+        manifest = keeper.copy_carts(&remote).await.map_err(|error| {
+            fail::impossible(format!("the ledger is copied, but the carts are not: {}", failure(error)))
+        })?;
+    }
+    retained.map_err(|error| {
+        fail::impossible(format!("the backup is up to date, but --keep has not finished: {}", failure(error)))
+    })?;
     print::line(&keeper.summary(&manifest));
     Ok(if keeper.has_ended_a_range() { Exit::Wrong } else { Exit::Done })
 }
@@ -94,10 +99,10 @@ async fn run_once(
 async fn apply_retention(
     keeper: &Keeper<'_>,
     remote: &Remote,
-    manifest: Manifest,
+    manifest: &Manifest,
 ) -> kassa_books::backup::Result<Manifest> {
     let Keeper { writer, upkeep, .. } = keeper;
-    upkeep.prepare(writer, &manifest, keep::now()).await?;
+    upkeep.prepare(writer, manifest, keep::now()).await?;
     let Some(dropped) = keeper.drop_expired(remote).await? else {
         say("--keep drops nothing this time, because it has found a damaged file");
         return keeper.run_and_compare(remote, false).await;

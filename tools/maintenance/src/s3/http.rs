@@ -1,7 +1,10 @@
-//! The HTTP client under `object_store`. It adds support for self-signed certificates, and warns of risky bucket settings.
+//! The HTTP client under `object_store`. It repeats failed requests, adds support for self-signed certificates, and warns of
+//! risky bucket settings.
 
+use super::repeat::repeat;
 use async_trait::async_trait;
 use hyper::{HeaderMap, Method};
+use kassa_books::backup::MANIFEST;
 use kassa_net::trust::{self, CERTIFICATES, Trust};
 use kassa_terminal::exit::say;
 use object_store::client::{
@@ -42,15 +45,13 @@ struct Service {
 impl HttpService for Service {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let is_upload = request.method() == Method::PUT;
-        let response = self.send(request).await.map_err(|error| {
-            // The library retries every failed connection. Change the error's kind, because a retry cannot fix a refused
-            // certificate.
-            if trust::refusal(&error).is_some() {
-                HttpError::new(HttpErrorKind::Unknown, error)
-            } else {
-                error
-            }
-        })?;
+        // The manifest is the only file that is overwritten. Minutes later, a repeat could replace another writer's manifest
+        // on a server that ignores `If-Match`.
+        let response = if is_upload && request.uri().path().ends_with(MANIFEST) {
+            self.exchange(request).await?
+        } else {
+            repeat(|| self.exchange(request.clone())).await?
+        };
         if is_upload {
             warn_of_settings(response.headers());
         }
@@ -59,6 +60,21 @@ impl HttpService for Service {
 }
 
 impl Service {
+    /// Sends the request once, and reads the whole answer, so that a body that breaks off counts as a failed request.
+    async fn exchange(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let response = self.send(request).await.map_err(|error| {
+            // Failed connections are retried. Change the error's kind, because a retry cannot fix a refused certificate.
+            if trust::refusal(&error).is_some() {
+                HttpError::new(HttpErrorKind::Unknown, error)
+            } else {
+                error
+            }
+        })?;
+        let (head, body) = response.into_parts();
+        let body = body.bytes().await.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
+        Ok(HttpResponse::from_parts(head, body.into()))
+    }
+
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         if let Some(client) = self.self_signed.get() {
             return client.execute(request).await;

@@ -1,10 +1,12 @@
 //! The client for S3 and compatible servers, configured by the usual `AWS_` variables.
 //!
 //! No file of a backup comes near the 5 GB limit of one PUT, so there are no multipart uploads. The library follows the pages of
-//! a listing, and retries after a lost connection or a 5xx. An upload that is refused with 400 is retried with a checksum header.
+//! a listing, and `repeat` retries after a lost connection or a 5xx. An upload that is refused with 400 is retried with a checksum
+//! header.
 
 pub mod errors;
 mod http;
+mod repeat;
 
 use bytes::Bytes;
 use kassa_net::trust;
@@ -85,6 +87,7 @@ fn builder() -> Result<AmazonS3Builder, String> {
     let options = roots
         .fold(ClientOptions::new().with_timeout(http::REQUEST_WAIT), ClientOptions::with_root_certificate);
     let backoff = BackoffConfig { max_backoff: BACKOFF_MAX, ..BackoffConfig::default() };
+    // These retries matter only for the manifest's PUT. `repeat` has used their time up when another request fails.
     let retries = RetryConfig { backoff, max_retries: usize::MAX, retry_timeout: RETRIES_WITHIN };
     let mut builder = AmazonS3Builder::new()
         .with_client_options(options)

@@ -9,8 +9,8 @@
 //! An order's entry has all its lines, and can be hundreds of times as large as its event. So each answer of a shard is turned
 //! into events as it arrives, and a page keeps no entries.
 
-use super::pages::BYTES_MAX;
 use super::cursor::{Anchor, Cursor};
+use super::pages::BYTES_MAX;
 use super::{Cluster, Entries, Error, Result, all_shards, entries, heads, seek};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use kassa_contract::ledger::{Head, LedgerOp, LedgerTime, Position};
@@ -176,7 +176,12 @@ impl ShardReader {
 ///
 /// # Errors
 /// Those of [`page_in`].
-pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, limit: u16) -> Result<Events<(Shard, Entry)>> {
+pub async fn page(
+    cluster: &impl Cluster,
+    start: &Start,
+    part: Option<Part>,
+    limit: u16,
+) -> Result<Events<(Shard, Entry)>> {
     let view = View { event: &|shard, _, entry| Some((shard, entry)), is_filtered: false };
     page_in(cluster, start, part, limit, &view).await
 }
@@ -286,7 +291,8 @@ async fn take<T>(
 ) -> Result<usize> {
     let scanned = if view.is_filtered { room.max(SCANNED_MIN) } else { room };
     let limit = u16::try_from(scanned.div_ceil(places.len())).unwrap_or(u16::MAX);
-    let asked: Vec<_> = places.iter_mut().enumerate().map(|(n, it)| it.advance(cluster, n, limit, view)).collect();
+    let asked: Vec<_> =
+        places.iter_mut().enumerate().map(|(n, it)| it.advance(cluster, n, limit, view)).collect();
     let answers: Vec<_> = stream::iter(asked).buffer_unordered(SHARDS_AT_ONCE).try_collect().await?;
     let bytes = answers.iter().map(|(_, bytes)| bytes).sum();
     let mut found: Vec<_> = answers.into_iter().flat_map(|(found, _)| found).collect();

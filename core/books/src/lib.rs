@@ -38,9 +38,7 @@ mod windows;
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
-use kassa_contract::ledger::{
-    Account, AccountId, Head, LedgerAnswer, LedgerOp, Position, Unfinished,
-};
+use kassa_contract::ledger::{Account, AccountId, Head, LedgerAnswer, LedgerOp, Position, Unfinished};
 use kassa_contract::level::Level;
 use kassa_contract::orders::Order;
 use kassa_protocols::ids::{Module, Shard};

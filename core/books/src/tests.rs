@@ -31,6 +31,7 @@ use kassa_shop::receipt::{Receipt, ReceiptLine};
 use kassa_shop::stock::{self, Stock};
 use serde_json::json;
 use std::cell::{Cell, RefCell};
+use std::ops::Range;
 use std::sync::Arc;
 
 struct Replica<M>(M, State);

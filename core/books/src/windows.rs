@@ -80,7 +80,12 @@ async fn read_window(
 }
 
 /// Returns one answer's entries, and the position after them. `from` must be before the ledger's end.
-async fn read_once(cluster: &impl Cluster, shard: Shard, from: Position, limit: u16) -> Result<(Stored, Position)> {
+async fn read_once(
+    cluster: &impl Cluster,
+    shard: Shard,
+    from: Position,
+    limit: u16,
+) -> Result<(Stored, Position)> {
     for _ in 0..=ATTEMPTS_MAX {
         let LedgerAnswer::Entries { head, entries, next } =
             cluster.ask(shard, LedgerOp::Entries { from, limit }).await?

@@ -165,7 +165,9 @@ impl Shop {
         let served = match cost {
             Cost::Lookup { ids } => self.lookups.serve(ids, self.limit.served(), read).await,
             Cost::Page => self.readers.serve(|| self.within_page_budget(read())).await,
-            Cost::Search => self.searches.serve(|| self.occupancy().0 > 0, self.within_page_budget(read())).await,
+            Cost::Search => {
+                self.searches.serve(|| self.occupancy().0 > 0, self.within_page_budget(read())).await
+            }
         };
         served.unwrap_or_else(|| Err(outcome::overloaded()))
     }
@@ -185,7 +187,8 @@ impl Shop {
         &self,
         page: impl Future<Output = Result<Response, Problem>>,
     ) -> Result<Response, Problem> {
-        let _permit = timeout(self.queue_wait, self.pages.acquire()).await.map_err(|_| outcome::overloaded())?;
+        let _permit =
+            timeout(self.queue_wait, self.pages.acquire()).await.map_err(|_| outcome::overloaded())?;
         page.await
     }
 

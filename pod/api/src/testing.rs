@@ -34,7 +34,8 @@ impl Pod {
     pub fn start() -> Self {
         let (handle, events) = Handle::channel(1, Clock::start());
         handle.readiness().open();
-        let shop = Arc::new(Shop::new(handle.clone(), &Limits::default(), Gate::OPEN).allowing_test_data(true));
+        let shop =
+            Arc::new(Shop::new(handle.clone(), &Limits::default(), Gate::OPEN).allowing_test_data(true));
         Self { front: Front::new(shop), handle, events }
     }
 

@@ -8,7 +8,9 @@ use kassa_runtime::failpoint;
 use kassa_terminal::exit::say;
 use kassa_terminal::fail::{self, Failure};
 use object_store::local::LocalFileSystem;
-use object_store::{GetResult, GetResultPayload, ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion};
+use object_store::{
+    GetResult, GetResultPayload, ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion,
+};
 use percent_encoding::percent_decode_str;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

@@ -190,7 +190,8 @@ async fn read_few(
         }
         Result::Ok((shard, entries))
     };
-    let new = stream::iter(ledgers.iter().zip(ends)).map(read).buffered(TAIL_SHARDS_AT_ONCE).try_collect().await?;
+    let new =
+        stream::iter(ledgers.iter().zip(ends)).map(read).buffered(TAIL_SHARDS_AT_ONCE).try_collect().await?;
     Ok((taken.get() <= room).then_some(new))
 }
 

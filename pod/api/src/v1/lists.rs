@@ -243,10 +243,12 @@ async fn events(pod: &Pod, cluster_id: &str, query: Query) -> Result<List<Event>
     let is_filtered = !query.types.is_empty();
     let event = |shard, head: &Head, entry| {
         let event = Event::of(shard, &entry)?;
-        let is_wanted = !is_filtered || query.types.iter().any(|pattern| event::matches(pattern, &event.r#type));
+        let is_wanted =
+            !is_filtered || query.types.iter().any(|pattern| event::matches(pattern, &event.r#type));
         is_wanted.then(|| event.in_history(cluster_id, head.fork()))
     };
-    let page = feed::page_in(pod, &start, query.part, query.limit, &View { event: &event, is_filtered }).await?;
+    let page =
+        feed::page_in(pod, &start, query.part, query.limit, &View { event: &event, is_filtered }).await?;
     Ok(List { has_more: page.has_more, truncated: page.truncated, ..List::new(page.data, Some(page.cursor)) })
 }
 

@@ -47,7 +47,14 @@ impl Bucket {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let port = listener.local_addr().unwrap().port();
-        let state = State { objects: BTreeMap::new(), quirk: Box::new(|_| None), upload_headers: Vec::new(), ignores_conditions: false, breaks_off: Box::new(|_| false), overtaken_by: None };
+        let state = State {
+            objects: BTreeMap::new(),
+            quirk: Box::new(|_| None),
+            upload_headers: Vec::new(),
+            ignores_conditions: false,
+            breaks_off: Box::new(|_| false),
+            overtaken_by: None,
+        };
         let state = Arc::new(Mutex::new(state));
         let shared = state.clone();
         let service = service_fn(move |request: Request<Incoming>| {
@@ -57,7 +64,11 @@ impl Bucket {
                 let body = body.collect().await?.to_bytes();
                 let mut state = state.lock().unwrap();
                 let answer = state.answer(&head, body).unwrap_or_else(error);
-                hyper::Result::Ok(if (state.breaks_off)(&head) { answer.map(|_| broken_body()) } else { answer })
+                hyper::Result::Ok(if (state.breaks_off)(&head) {
+                    answer.map(|_| broken_body())
+                } else {
+                    answer
+                })
             }
         });
         let tls = tls.map(|config| TlsAcceptor::from(Arc::new(config)));

@@ -52,7 +52,7 @@ test("a refund that the provider failed to pay is voided, and refunded once more
   await prepare("Void refund", { Reason: "a mistake" }, "?");
   await hasNoWarning();
   await press(page, "Confirm");
-  await shows(page, "dialog .bad", "Nothing was recorded.");
+  await shows(page, "dialog .bad", "Nothing was recorded. The customer's wallet has too little money");
 });
 
 test("a chargeback is recorded with nothing for the shop to pay, and later refunds allow for it", async () => {
@@ -75,8 +75,40 @@ test("a chargeback is recorded with nothing for the shop to pay, and later refun
   await shows(page, ".effects", /pays €30.00 to the card.*€25.00 goes to the customer's wallet/);
   await open(order);
   await act("Void refund", { Reason: "the dispute is won" }, "Void the refund of €20.00?");
+});
+
+test("a voided chargeback is not offered again, unless its entries are gone", async () => {
+  const { order, customer } = await sell("won");
+  await v1(`${order}/refunds/dispute`, { amount: "20", settled: true, reason: "fraud" });
+  await open(order);
+  await act("Void refund", { Reason: "the dispute is won" }, "Void the refund of €20.00?");
+  await shows(page, ".history", /Already given back by the provider.*Voided the refund of €20.00/);
+  await offers([]);
+  await shows(page, "#view .warn.note", /If you won a dispute, nothing is owed.*dashboard failed, use Refund to pay up to €20.00/);
+  await looksRight(page, "office-won-dispute");
+
+  await page.route(`**/${customer}/entries?*`, (route) => route.fulfill({ json: { data: [], cursor: null, has_more: false, truncated: true } }));
+  await open(order);
+  await shows(page, "#view .warn.note", "€20.00 may be owed");
   await prepare("Refund again", {}, "Refund €20.00?");
   await warns("a chargeback that you won");
+});
+
+test("after a chargeback without lines, a refund of some units asks for its amount", async () => {
+  const { order } = await sell("lamp", { ship: false });
+  await v1(`${order}/refunds/dispute`, { amount: "30", settled: true, reason: "fraud" });
+  await open(order);
+  await prepare("Refund", { "Units of lamp": "1" }, "Refund order");
+  await shows(page, "dialog .bad", /already given back €30.00.*Enter the amount/);
+  await review({ Amount: "2" });
+  await confirm();
+  assert.equal((await v1(order)).refunded, "32");
+
+  // The customer keeps nothing, so all that is left is owed.
+  await prepare("Refund", { "Units of lamp": "5", "Units of postage": "1" }, "Refund €43.00?");
+  await v1(`${order}/refunds/dispute/void`, { reason: "won" }, "POST");
+  await open(order);
+  await prepare("Refund", { "Units of lamp": "1" }, "Refund €11.68?");
 });
 
 test("a shipment of the wrong order is voided, and a tracking number comes late", async () => {

@@ -62,10 +62,13 @@ export async function open(path, tab = page) {
   await loaded(tab);
 }
 
+/** The control of the open form whose label begins like this. */
+export const controlOf = (label) => page.locator("dialog").getByLabel(new RegExp(`^${label}`));
+
 /** Fills in the open form by the beginnings of its labels. An array is a choice. */
 export async function review(fields) {
   for (const [label, value] of Object.entries(fields)) {
-    const control = page.locator("dialog").getByLabel(new RegExp(`^${label}`));
+    const control = controlOf(label);
     await (Array.isArray(value) ? control.selectOption(value) : typeof value === "boolean" ? control.setChecked(value) : control.fill(value));
   }
   await press(page, "Review");

@@ -177,7 +177,7 @@ test("the office warns of a refunded gift card, an earlier reduction, and the re
   const { order } = await sell("rules", { lines, discount: "0" });
   await v1(`${order}/refunds/scratch`, { amount: "3", reason: "a scratch" });
   await open(order);
-  await prepare("Cancel", { "Units of rules": "1" }, "refund €60.00?");
+  await prepare("Cancel", { "Units of gift": "1", "Units of rules": "1" }, "refund €60.00?");
   await warns("This also refunds 1 × gift card.");
   await warns("€3.00 was refunded earlier as an amount");
   await looksRight(page, "office-warnings");
@@ -187,7 +187,7 @@ test("the office warns of a refunded gift card, an earlier reduction, and the re
   await hasNoWarning();
   await v1("items/rulse", { for_sale: false, if_version: 0 });
   await open("items/rulse");
-  await shows(page, "#view .warn", "A recall of a mistyped SKU creates such an item");
+  await shows(page, "#view .warn", "the recall of a mistyped SKU");
 });
 
 test("a write whose answer is lost has one effect after a reload", async () => {
@@ -247,7 +247,7 @@ test("a refund records the amount that was confirmed, although the order changes
   await prepare("Cancel", {}, "refund €75.00?");
   await v1(`${order}/refunds/earlier`, { amount: "10", reason: "a colleague" });
   await press(page, "Confirm");
-  await shows(page, "dialog", "Nothing was recorded, because the numbers have changed");
+  await shows(page, "dialog", "Nothing was recorded. The numbers have changed");
   await review({});
   await shows(page, "#dialog-title", "refund €65.00?");
   const overtake = (route) => v1(`${order}/refunds/overtaking`, { amount: "1", reason: "a colleague" }).then(() => route.fallback());
@@ -305,7 +305,7 @@ test("a new price survives a change of stock, and overwrites no other price", as
     await route.fallback();
   });
   await press(page, "Confirm");
-  await shows(page, "dialog", "the numbers have changed");
+  await shows(page, "dialog", "The numbers have changed");
   changes.push(() => v1(`${item}/adjustments/more`, { delta: 1, reason: "found" }));
   await review({ "New price": "9" });
   await press(page, "Confirm");
@@ -417,7 +417,7 @@ test("a message that comes after the user has gone on names its order, item or c
   const [other, { order, item, customer }] = [await sell("other"), await sell("left")];
   for (const [path, action, fields, notice] of [
     [order, "Ship", {}, "Order left of customer left: Shipped 6 units."],
-    [item, "Receive", { Units: "2" }, "Item left: Received 2 units."],
+    [item, "Receive", { Units: "2" }, "Item left: Received 2 units at Main stock."],
     [customer, "Adjust wallet", { Amount: "5", Reason: "gift" }, "Customer left: Added €5.00 to the wallet."],
   ]) {
     await open(path);
@@ -453,7 +453,7 @@ test("a token with the right view only looks, and no token is in a cookie", asyn
   const { order, item, customer } = await sell("view");
   await v1(`${order}/shipments/part`, { lines: [{ line: 0, quantity: 1 }] });
   const tab = await shop.visit(`${OFFICE}#/${order}`, SHOP);
-  for (const [token, refusal] of [["wrong", "This token is unknown"], [shop.tokens.operate, "lacks the right view"]]) {
+  for (const [token, refusal] of [["wrong", "This token is unknown"], [shop.tokens.operate, "This token does not allow that"]]) {
     await signIn(tab, token);
     await shows(tab, "[role=alert]", refusal);
   }

@@ -49,8 +49,6 @@ async function enter(order, { lines, amount = "", tax = "", unshipped }) {
 test("at level 3, parcels are packed newest first, and nothing of level 4 is offered", async () => {
   const terms = { lines: [{ sku: "taxed", quantity: 1 }], payment: "external", ship: true };
   for (const id of ["older", "newer"]) await v1(`customers/taxed/orders/${id}`, terms);
-  // A pod of release 0.3.0 answers like this.
-  await page.route("**/office/settings", (route) => route.fulfill({ status: 404 }), { times: 1 });
   await page.goto(`${POD}/office#/orders?show=pack`);
   await page.locator("tbody a").first().click();
   await page.getByRole("link", { name: "Packing slip" }).click();

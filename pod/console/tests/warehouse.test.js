@@ -89,6 +89,15 @@ test("a printed slip warns of a full refund, and names no amount", async () => {
   assert.match(await print(), /^[^€]*This order is refunded in full[^€]*$/);
 });
 
+test("after Ship, the slip's page shows the parcel that has left", async () => {
+  const { ref } = await sell("split");
+  await open(`slips/${ref}`);
+  await act("Ship", { Units: "2", Tracking: "DHL-9" }, "Ship 2 units?");
+  await loaded();
+  assert.match(await page.locator(".slip").textContent(), /Shipped.*2 units on 1 line.*DHL-9/);
+  await link("Next parcel").waitFor();
+});
+
 test("a packing slip has the name of every item to pack, and prints without prices or controls", async () => {
   // One request looks up at most 128 names.
   const skus = Array.from({ length: 130 }, (_, n) => `tin-${n}`);
@@ -174,4 +183,55 @@ test("open tabs share the token, which is gone after Sign out or with the last t
   await later.goto(OFFICE);
   await shows(later, "h1", "Sign in");
   await browser.close();
+});
+
+/** Confirms a credit whose requests get lost, in a new browser. Gives the tab, and the write's attempts so far. */
+async function creditInVain(name) {
+  const tab = await shop.visit(`${OFFICE}#/${(await sell(name)).customer}`, SHOP);
+  const attempts = [];
+  await tab.clock.install();
+  await tab.route("**/adjustments/office-*", (route) => attempts.push(route) && route.abort());
+  await signIn(tab, shop.tokens.shop);
+  await press(tab, "Adjust wallet");
+  await tab.getByLabel("Amount").fill("77");
+  await tab.getByLabel("Reason").fill("gift");
+  await press(tab, "Review");
+  await Promise.all([tab.waitForEvent("requestfailed"), press(tab, "Confirm")]);
+  await tab.keyboard.press("Escape");
+  return { tab, attempts };
+}
+
+async function hasForgotten({ tab, attempts }) {
+  await shows(tab, "h1", "Sign in");
+  assert.doesNotMatch(await tab.evaluate(() => document.body.textContent + JSON.stringify(sessionStorage)), /77\.00|creditor/);
+  const before = attempts.length;
+  await tab.clock.runFor(10_000);
+  await signIn(tab, shop.tokens.warehouse);
+  await shows(tab, "#view-only", "Warehouse");
+  await open((await sell("afterwards")).order, tab);
+  await press(tab, "Ship");
+  await shows(tab, "#dialog-title", "Ship order afterwards");
+  assert.equal(attempts.length, before);
+  await tab.context().close();
+}
+
+for (const where of ["this", "another"]) {
+  test(`Sign out names an unanswered change of ${where} tab, and ends it`, async () => {
+    const credit = await creditInVain(`creditor-${where}`);
+    const tab = where === "this" ? credit.tab : await credit.tab.context().newPage();
+    if (tab !== credit.tab) await tab.goto(OFFICE);
+    await press(tab, "Sign out");
+    await shows(tab, "dialog[open]", new RegExp(`unanswered.*Customer creditor-${where}.*Add €77.00.*Check the statement`));
+    await looksRight(tab, "office-sign-out");
+    await press(tab, "Sign out anyway");
+    await hasForgotten(credit);
+  });
+}
+
+test("an unanswered change ends with a token that kassa no longer takes", async () => {
+  const credit = await creditInVain("creditor-revoked");
+  await credit.tab.route("**/v1/customers/*", (route) => route.continue({ headers: { ...route.request().headers(), authorization: "Bearer revoked" } }), { times: 1 });
+  await credit.tab.reload();
+  await shows(credit.tab, ".sign-in", /This token is unknown.*The last change in this tab is unanswered/);
+  await hasForgotten(credit);
 });

@@ -1,20 +1,21 @@
 // The office's client of /v1. The token leaves the browser only in the Authorization header.
 
 import { isRefused, Kassa, OutcomeUnknown, Refused, Unavailable } from "kassa-client";
-import { sentence } from "../dom";
 import { ROOT } from "./addresses";
-import { currentToken } from "./token";
+import { wordRefusal } from "./refusals";
+import { currentToken, untilSignOut } from "./token";
 
 /** A read is repeated for this long, which outlasts a failover. */
 const READ_FOR_MS = 15_000;
 /** A filtered scan may give many empty pages. After so many, the user decides whether to go on. */
 export const PAGING = { maxRequests: 40 };
 
-/** A client with the current token. */
+/** A client with the current token, which stops at Sign out. */
 export const kassa = (beforeAttempt?: () => Promise<void>) =>
   new Kassa({
     url: ROOT,
     token: currentToken(),
+    signal: untilSignOut(),
     retryMs: READ_FOR_MS,
     async fetch(url, init) {
       await beforeAttempt?.();
@@ -26,7 +27,7 @@ export const isAboutToken = (error: unknown): boolean => isRefused(error, "unaut
 
 /** Words an error for a shop's staff. */
 export function explain(error: Error): string {
-  if (error instanceof Refused) return `${sentence(error.message)}.`;
+  if (error instanceof Refused) return wordRefusal(error);
   if (!(error instanceof Unavailable || error instanceof OutcomeUnknown)) return error.message;
   if (error.cause instanceof Refused) return explain(error.cause);
   if (error.status === undefined) return `No answer from ${location.host}.`;

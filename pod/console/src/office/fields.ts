@@ -4,6 +4,7 @@ import { make } from "../dom";
 import { plainText } from "../text";
 import { type Currency, currencyName } from "./amounts";
 import type { Child } from "./widgets";
+import { plural } from "./wording";
 
 /** kassa's limit for a reason, a reference or a name. */
 const NOTE_BYTES_MAX = 256;
@@ -18,16 +19,33 @@ export function form(className: string, submit: () => void, ...children: Child[]
 
 export const input = (properties: Partial<HTMLInputElement>): HTMLInputElement => Object.assign(make("input"), { autocomplete: "off" }, properties);
 
-export const quantityInput = (least: number) => input({ type: "number", inputMode: "numeric", min: String(least), required: true });
+export const quantityInput = (least: number) => input({ type: "number", inputMode: "numeric", min: String(least), max: String(Number.MAX_SAFE_INTEGER), required: true });
 
-export const amountInput = (required: boolean) => input({ inputMode: "decimal", required });
+export const amountInput = (required: boolean, name = "") => input({ inputMode: "decimal", required, name });
 
-export const noteInput = (required = false) => input({ maxLength: NOTE_BYTES_MAX, ...(required && { required, pattern: ".*\\S.*", title: "Spaces alone are not enough" }) });
+/** How many characters at the end of a note kassa has no room for. */
+export const excessOf = (note: string) => [...note.slice(new TextEncoder().encodeInto(note, new Uint8Array(NOTE_BYTES_MAX)).read)].length;
+
+/** Has no `maxLength`, which counts no bytes, and cuts a pasted text in silence. */
+export function noteInput(required = false) {
+  const note = input(required ? { required, pattern: ".*\\S.*", title: "Spaces alone are not enough" } : {});
+  note.oninput = () => {
+    const excess = excessOf(note.value);
+    note.setCustomValidity(excess ? `This text is too long. Shorten it by ${plural(excess, "character")}.` : "");
+  };
+  return note;
+}
 
 export const select = (options: [value: string, text: string][]) =>
   make("select", "", ...options.map(([value, text]) => new Option(plainText(text), value)));
 
-export const field = (label: string, control: HTMLElement) => make("label", "field", make("span", "", label), control);
+/** A form that reopens finds its entries by the controls' names. So a control whose label can change needs a name of its own. */
+export function field(label: string, control: HTMLInputElement | HTMLSelectElement) {
+  control.name ||= label;
+  return make("label", "field", make("span", "", label), control);
+}
+
+export const checkbox = (name: string, checked = false) => input({ type: "checkbox", name, checked });
 
 export const checkboxField = (label: string, box: HTMLInputElement) => make("label", "check", box, make("span", "", label));
 
@@ -37,7 +55,7 @@ export function currencyChoice(known: Currency[]) {
   const choice = select([...offered, ["other", "Another currency …"]]);
   const code = input({ pattern: "[A-Za-z]{3}", title: "Three letters, such as EUR", required: true, disabled: true });
   const codeField = Object.assign(field("Three-letter code", code), { hidden: true });
-  choice.onchange = () => void (codeField.hidden = code.disabled = choice.value !== "other");
+  choice.oninput = () => void (codeField.hidden = code.disabled = choice.value !== "other");
   return {
     fields: [field("Currency", choice), codeField],
     read: (): Currency => (code.disabled ? choice.value || null : code.value.toUpperCase()),

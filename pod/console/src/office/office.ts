@@ -3,12 +3,13 @@
 import { Refused } from "kassa-client";
 import { byId, onSubmit, say } from "../dom";
 import { plainText, textOf } from "../text";
-import { resumeWrite } from "./actions/dialog";
+import { confirmSignOut, forgetActions, resumeWrite } from "./actions/dialog";
 import { explain, isAboutToken } from "./api";
 import { ZONE } from "./dates";
 import { hasRight, isPacker, learnRights } from "./rights";
 import { learnSettings } from "./settings";
-import { currentToken, forgetToken, shareToken } from "./token";
+import { currentToken, forgetToken, shareToken, signOutOtherTabs } from "./token";
+import { shareWrites } from "./unanswered";
 import { customerView } from "./views/customer";
 import { itemView } from "./views/item";
 import { itemsView } from "./views/items";
@@ -19,7 +20,8 @@ import { searchView } from "./views/search";
 import { signInView } from "./views/sign-in";
 import { slipView } from "./views/slip";
 import { todayView } from "./views/today";
-import { address, empty, failure, go, heading, loading, refresh, signOut } from "./widgets";
+import { address, empty, failure, go, heading, loading, refresh } from "./widgets";
+import { pendingWrite } from "./writes";
 
 const view = byId("view");
 const query = byId<HTMLInputElement>("query");
@@ -33,7 +35,7 @@ async function load(section: string, encodedId: string, parameters: URLSearchPar
   if (section === "orders") return text ? searchView(text) : ordersView(parameters);
   if (section === "slips" && id) return slipView(id, parameters.get("shipment"));
   if (section === "parcel-after" && id) return nextParcelAddress(id);
-  if (section === "items" && id) return itemView(id, parameters.get("location") ?? "");
+  if (section === "items" && id) return itemView(id, parameters.get("location"));
   if (section === "items") return itemsView(parameters.get("cursor"));
   if (section === "customers" && id) return customerView(id);
   return [heading("Not found"), empty("The office has no page with this address.")];
@@ -41,9 +43,9 @@ async function load(section: string, encodedId: string, parameters: URLSearchPar
 
 function errorView(error: Error): Node[] {
   if (isAboutToken(error)) {
-    const refusal = currentToken() ? explain(error) : "";
-    forgetToken();
-    return signInView(refusal);
+    const page = signInView(currentToken() ? explain(error) : "", pendingWrite() !== null);
+    endSession();
+    return page;
   }
   if (error instanceof Refused && error.code.endsWith("_not_found")) return [heading("Not found"), empty(explain(error))];
   return [heading("This page could not be loaded"), failure(error, refresh)];
@@ -74,7 +76,28 @@ async function render() {
   if (document.activeElement !== query) (byId("notice").querySelector("a") ?? title).focus({ preventScroll: true });
 }
 
+/** Whoever signs in next may be somebody else, who must neither see nor finish this user's change. */
+function endSession() {
+  forgetToken();
+  forgetActions();
+}
+
+function signOutThisTab() {
+  endSession();
+  // The address may name a customer.
+  history.replaceState(null, "", address(""));
+  render();
+}
+
+function signOut() {
+  confirmSignOut(() => {
+    signOutOtherTabs();
+    signOutThisTab();
+  });
+}
+
 addEventListener("refresh", render);
+addEventListener("sign out", signOut);
 addEventListener("hashchange", () => {
   byId<HTMLDialogElement>("dialog").close();
   say(byId("notice"), "");
@@ -86,6 +109,7 @@ onSubmit("search", () => {
 });
 byId("sign-out").onclick = signOut;
 say(byId("zone"), `Times are in your time zone, ${ZONE}.`);
-shareToken(render);
+shareToken(render, signOutThisTab);
+shareWrites(pendingWrite);
 render();
 resumeWrite();

@@ -39,13 +39,27 @@ const share = ({ currency }: Order, amount: bigint, part: bigint, whole: bigint)
 const upTo = (order: Order, line: OrderLine, field: "total" | "tax", units: number) =>
   share(order, exact(line[field]), BigInt(units), BigInt(line.quantity));
 
+/** The total or the tax of the units that are refunded once `units` are too. */
+function refundedWith(order: Order, units: LineUnits[], field: "total" | "tax") {
+  const added = new Map(units.map(({ line, quantity }) => [line, quantity]));
+  const value = sum(order.lines.map((line, index) => upTo(order, line, field, line.refunded + (added.get(index) ?? 0))));
+  return hasUnsharedDiscount(order) ? discounted(order, value) : value;
+}
+
+/** Without a currency, kassa does not share the order's discount among its lines. */
+export const hasUnsharedDiscount = (order: Order) => !order.currency && order.discount !== "0";
+
+/** The share of the total that was paid for this value. The unnamed currency has no coin, so the order's own decimals stand in, and at least two. */
+function discounted({ total, lines }: Order, value: bigint) {
+  const amounts = [total, ...lines.map((line) => line.unit_price)].map(exact);
+  let step = exact("0.01");
+  while (amounts.some((amount) => amount % step)) step /= 10n;
+  return ((value * exact(total)) / sum(lines.map((line) => exact(line.total))) / step) * step;
+}
+
 /** The amount of a refund of these units, unless the user has `named` one, and the tax in that amount. */
 export function priceRefund(order: Order, units: LineUnits[], named?: bigint) {
-  const partOf = (field: "total" | "tax") =>
-    sum(units.map(({ line: index, quantity }) => {
-      const line = order.lines[index]!;
-      return upTo(order, line, field, line.refunded + quantity) - upTo(order, line, field, line.refunded);
-    }));
+  const partOf = (field: "total" | "tax") => refundedWith(order, units, field) - refundedWith(order, [], field);
   const left = amountLeft(order);
   const amount = named ?? min(partOf("total"), left);
   const tax = named === undefined ? partOf("tax") : share(order, named, ...taxRatio(order, units));
@@ -97,8 +111,15 @@ export const isRefundedInFull = (order: Order) => order.refunded !== "0" && !amo
 /** The money that was refunded without units, or beyond the value of the refunded units. */
 export function refundedByAmount(order: Order) {
   const withoutUnits = sum(order.refunds.filter(({ id, lines }) => !lines.length && !id.includes(AGAIN)).map((refund) => exact(refund.amount)));
-  return max(withoutUnits, exact(order.refunded) - sum(order.lines.map((line) => upTo(order, line, "total", line.refunded))));
+  return max(withoutUnits, exact(order.refunded) - refundedWith(order, [], "total"));
 }
+
+/** The money that the provider has given back without saying for which units. */
+export const settledWithoutUnits = ({ refunds }: Order) => sum(refunds.filter(({ lines }) => !lines.length).map(({ settled_amount = "0" }) => exact(settled_amount)));
+
+/** Whether the order has unrefunded units besides these. */
+export const leavesUnits = (order: Order, units: LineUnits[]) =>
+  sum(units.map(({ quantity }) => BigInt(quantity))) < sum(order.lines.map((line) => BigInt(line.quantity - line.refunded)));
 
 /** The part of a refund that the provider has given back, or has to. */
 export const providerPart = (refund: Refund) => exact(refund.amount) - exact(refund.wallet_amount);

@@ -2,7 +2,7 @@
 
 import type { Order } from "kassa-client";
 import { exact, min, money } from "./amounts";
-import { amountLeft, hasSeveralTaxRates, type LineUnits, priceRefund, taxLeft, unshippedUnits } from "./pricing";
+import { amountLeft, hasSeveralTaxRates, leavesUnits, type LineUnits, priceRefund, settledWithoutUnits, taxLeft, unshippedUnits } from "./pricing";
 
 /** A refund as the user has entered it. */
 export interface Entered {
@@ -22,6 +22,8 @@ export interface Terms {
   unshipped: boolean;
   amount: bigint;
   isDefaultAmount: boolean;
+  /** Whether the user has yet to enter the amount, because a chargeback may have paid for these units. */
+  asksForAmount: boolean;
   /** Missing while the user has to name the lines or the tax. */
   tax?: bigint;
   /** Whether `cancelsToo` applies. */
@@ -36,6 +38,8 @@ export function refundTerms(order: Order, entered: Entered): Terms {
   const { units, isCancellation = false, taxedLines } = entered;
   const { amount, tax } = priceRefund(order, units, entered.amount);
   const toPack = unshippedUnits(order);
+  const isDefaultAmount = entered.amount === undefined;
+  const asksForAmount = isDefaultAmount && amount > 0n && settledWithoutUnits(order) > 0n && leavesUnits(order, units);
   // One refund cannot both take units back and cancel others.
   const mayCancel = !isCancellation && toPack.length > 0 && amount === amountLeft(order) && !hasStock(order, units);
   const added = mayCancel && entered.cancelsToo ? toPack : [];
@@ -44,7 +48,8 @@ export function refundTerms(order: Order, entered: Entered): Terms {
     lines: [...added, ...units],
     unshipped: isCancellation || added.length > 0,
     amount,
-    isDefaultAmount: entered.amount === undefined,
+    isDefaultAmount,
+    asksForAmount,
     tax: entered.tax ?? (asksForLines ? taxAtRateOf(order, taxedLines, amount) : tax),
     mayCancel,
     asksForLines,
@@ -58,6 +63,10 @@ export function checkTerms(order: Order, terms: Terms): CheckedTerms {
   const taxMax = min(amount, taxLeft(order));
   if (unshipped && !lines.length) throw new Error("Choose at least one unit to cancel.");
   if (!amount && !lines.length) throw new Error("Choose the units that came back, or enter an amount.");
+  if (terms.asksForAmount) {
+    const cause = `The provider has already given back ${show(settledWithoutUnits(order))}, which may have been for these units.`;
+    throw new Error(`${cause} Enter the amount that is still owed for them, which may be 0.`);
+  }
   if (amount > amountLeft(order)) throw new Error(`Only ${show(amountLeft(order))} is left to refund.`);
   if (tax === undefined) {
     throw new Error("This order has several tax rates. Choose the lines that the amount is for, or enter its tax.");

@@ -11,26 +11,36 @@ const tell = (message: Message) => otherTabs.postMessage(message);
 
 export const currentToken = () => sessionStorage.getItem(KEY) ?? undefined;
 
-export const forgetToken = () => sessionStorage.removeItem(KEY);
+/** Stops the requests that were made with a token that is now forgotten. */
+export class SignedOut extends Error {}
+
+let session = new AbortController();
+
+export const untilSignOut = () => session.signal;
+
+export function forgetToken() {
+  sessionStorage.removeItem(KEY);
+  session.abort(new SignedOut());
+  session = new AbortController();
+}
 
 export function signInAllTabs(token: string) {
   sessionStorage.setItem(KEY, token);
   tell({ kind: "offer", token });
 }
 
-export function signOutAllTabs() {
-  forgetToken();
-  tell({ kind: "sign out" });
-}
+export const signOutOtherTabs = () => tell({ kind: "sign out" });
 
-/** Joins the other tabs. Calls `onChange` when one of them has signed this tab in or out. */
-export function shareToken(onChange: () => void) {
+/** Joins the other tabs. One of them may sign this tab in, or tell it to sign out. */
+export function shareToken(onSignIn: () => void, signOut: () => void) {
   otherTabs.onmessage = ({ data: message }: MessageEvent<Message>) => {
     const token = currentToken();
     if (message.kind === "ask" && token) tell({ kind: "offer", token });
-    if (message.kind === "offer" && !token) sessionStorage.setItem(KEY, message.token);
-    if (message.kind === "sign out") forgetToken();
-    if (currentToken() !== token) onChange();
+    if (message.kind === "sign out" && token) signOut();
+    if (message.kind === "offer" && !token) {
+      sessionStorage.setItem(KEY, message.token);
+      onSignIn();
+    }
   };
   if (!currentToken()) tell({ kind: "ask" });
 }

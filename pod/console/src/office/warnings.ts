@@ -45,4 +45,4 @@ export const missingPrice = (item: Item) => !pricesOf(item).size && "The item ha
 
 export const mistypedRecall = (item: Item) =>
   !pricesOf(item).size && !totalUnits(item, "on_hand") &&
-  "This item has no price and no units. A recall of a mistyped SKU creates such an item, and leaves the real item on sale. Check the SKU.";
+  "This item has no price and no units. It may stem from the recall of a mistyped SKU, which left the real item on sale. Check the SKU.";

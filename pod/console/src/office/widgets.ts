@@ -4,7 +4,6 @@ import type { List as Source, Page } from "kassa-client";
 import { queryString } from "kassa-client/transport";
 import { make } from "../dom";
 import { explain, isAboutToken, PAGING } from "./api";
-import { signOutAllTabs } from "./token";
 
 export type Child = Node | string;
 export type Tone = "" | "good" | "busy" | "warn" | "bad";
@@ -92,10 +91,7 @@ export function failure(error: Error, tryAgain: () => void) {
   return errorNote(explain(error), " ", isAboutToken(error) ? button("Sign in again", signOut) : button("Try again", tryAgain));
 }
 
-export function signOut() {
-  signOutAllTabs();
-  refresh();
-}
+const signOut = () => dispatchEvent(new Event("sign out"));
 
 /** A part of a view that loads, and may fail, by itself. */
 export function deferred(load: () => Promise<Child[]>) {

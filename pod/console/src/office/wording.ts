@@ -26,13 +26,21 @@ export const listUnits = (order: Order, lines: LineUnits[]) => describeUnits(ord
 /** Sorts "A-9" before "A-10". */
 export const alphabetically = new Intl.Collator("en", { numeric: true }).compare;
 
-export const locationName = (id: string) => isolate(id) || "Main stock";
+export const MAIN_STOCK = "Main stock";
+
+export const locationName = (id: string) => isolate(id) || MAIN_STOCK;
 
 /** Two customers can have orders with the same id. */
 export const orderTitle = ({ id, customer }: Order) => `Order ${isolate(id)} of customer ${isolate(customer)}`;
 
 /** The unnamed location comes first, with the empty id. */
 export const locationsOf = (item: Item): [string, Location][] => [["", item], ...Object.entries(item.locations)];
+
+/** The locations with units first, and an empty unnamed one last: an item with named locations may never have used it. */
+export function locationsByUse(item: Item) {
+  const rank = ([id, { on_hand }]: [string, Location]) => (on_hand ? 0 : id ? 1 : 2);
+  return locationsOf(item).sort((a, b) => rank(a) - rank(b));
+}
 
 export const totalUnits = (item: Item, kind: keyof Location) => locationsOf(item).reduce((total, [, units]) => total + units[kind], 0);
 

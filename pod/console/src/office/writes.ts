@@ -1,10 +1,13 @@
 // Gives a confirmed write one effect. The write is stored with its id before the first attempt, and stays stored until kassa has
-// carried it out or refused it, or the user discards it. So every attempt, also one after a reload, has the same id.
+// carried it out or refused it, or the user discards it or signs out. So every attempt, also one after a reload, has the same id.
 
 import type { Entry, Item, ItemSettings, NewRefund, NewShipment, NewVoid, Order, StockAdjustment, Tracking, WalletAdjustment } from "kassa-client";
 import { isRefused, OutcomeUnknown, Refused } from "kassa-client";
 import { BASE } from "./addresses";
 import { isAboutToken, kassa } from "./api";
+import { OUTDATED } from "./refusals";
+import { untilSignOut } from "./token";
+import { tellOtherTabs } from "./unanswered";
 
 const PENDING_KEY = `write to ${BASE}`;
 /** For so long a write is repeated without asking the user. */
@@ -24,10 +27,14 @@ export interface Write {
   done: string;
   /** A link that follows that message. */
   onward?: [text: string, path: string];
+  /** After success, a tab that is still at the first address shows the second. */
+  redirect?: [from: string, to: string];
   /** The units or the money that the confirmation has predicted for the adjusted account. */
   balance?: string;
   /** The write is not sent if this order has changed since the user saw it. */
   ifOrder?: { path: string; version: number };
+  /** The write is a count, which holds while its location has so many units on hand. */
+  ifOnHand?: { path: string; location: string; units: number };
   /** The write replaces an item's `prices`, provided that they are still these. */
   ifPrices?: Item["prices"];
   /** Likewise for the `price` in the unnamed currency, which is `null` if the item has none. */
@@ -49,12 +56,23 @@ export const isRecent = (write: Pending) => Date.now() - write.confirmedAtMs < W
 
 const store = (write: Pending) => sessionStorage.setItem(PENDING_KEY, JSON.stringify(write));
 
-export const beginWrite = (write: Write) => store({ ...write, confirmedAtMs: Date.now(), wasSent: false });
+export function beginWrite(write: Write) {
+  store({ ...write, confirmedAtMs: Date.now(), wasSent: false });
+  tellOtherTabs({ kind: "begun", write });
+}
 
-export const discardWrite = () => sessionStorage.removeItem(PENDING_KEY);
+export function discardWrite() {
+  const write = pendingWrite();
+  sessionStorage.removeItem(PENDING_KEY);
+  if (write) tellOtherTabs({ kind: "ended", id: write.id });
+}
 
 /** Stops a write that was planned for an earlier state of its order or item. */
-export class Outdated extends Error {}
+export class Outdated extends Error {
+  constructor() {
+    super(OUTDATED);
+  }
+}
 
 /** Stops a repeat: the order lacks the write, and has changed to `version`. The write stays pending until the user decides. */
 export class OrderChanged extends Error {
@@ -73,27 +91,34 @@ export function acceptVersion(version: number) {
 /** Sends the pending write, and returns the message for the user. If the write is still pending after an error, its outcome is unknown. */
 export async function finishWrite() {
   const write = pendingWrite()!;
-  const stop = new AbortController();
+  const [stop, session] = [new AbortController(), untilSignOut()];
   let isRepeat = write.wasSent;
   const client = kassa(async () => {
     isRepeat = pendingWrite()!.wasSent;
     await checkOrder(write, isRepeat).catch((error) => stop.abort(error));
     stop.signal.throwIfAborted();
-    store({ ...write, wasSent: true });
+    store({ ...pendingWrite()!, wasSent: true });
   });
   const options = { idempotencyKey: write.id, retryMs: WRITE_FOR_MS, signal: stop.signal };
-  const send = (body: object) => client.request(write.method, `/v1/${write.path}`, { ...options, body });
+  const send: Send = (body) => client.request(write.method, `/v1/${write.path}`, { ...options, body });
   try {
-    const answer = await (write.ifPrices || write.ifPrice !== undefined ? replacePrices(write, send) : send(write.body));
+    const answer = await deliver(write, send);
     discardWrite();
     return write.balance ? adjusted(write, answer as Entry) : write.done;
   } catch (thrown) {
-    const error = stop.signal.reason ?? thrown;
+    const error = session.reason ?? stop.signal.reason ?? thrown;
     // A refusal by a proxy, or of the token, says nothing about earlier attempts.
     const isFinal = error instanceof Outdated || (error instanceof Refused && !isAboutToken(error));
     if (isFinal || !(isRepeat || error instanceof OutcomeUnknown)) discardWrite();
     throw error;
   }
+}
+
+type Send = (body: object) => Promise<unknown>;
+
+function deliver(write: Write, send: Send) {
+  if (write.ifOnHand) return recordCount(write.ifOnHand, send);
+  return write.ifPrices || write.ifPrice !== undefined ? replacePrices(write, send) : send(write.body);
 }
 
 function adjusted({ done, balance }: Write, entry: Entry) {
@@ -110,20 +135,38 @@ async function checkOrder({ id, ifOrder }: Write, isRepeat: boolean) {
   throw isRepeat ? new OrderChanged(version) : new Outdated();
 }
 
-/** Every sale raises an item's version. So the version is read just before each attempt, and only other prices are a conflict. */
-async function replacePrices({ path, body, ifPrices, ifPrice }: Write, send: (body: object) => Promise<unknown>) {
-  const text = (prices: Item["prices"]) => String(Object.entries(prices).sort());
-  for (const deadline = Date.now() + WRITE_FOR_MS; Date.now() < deadline; ) {
-    const item = await read<Item>(path);
-    const has = ({ prices, price }: ItemSettings) => (prices ? text(prices) === text(item.prices) : price === (item.has_price ? item.price : null));
-    if (has(body as ItemSettings)) return item;
-    if (!has({ prices: ifPrices, price: ifPrice })) throw new Outdated();
+/** Every sale raises an item's version. So `attempt` is repeated until kassa takes its version. */
+async function raceSales(attempt: (isFirst: boolean) => Promise<unknown>) {
+  for (let isFirst = true, deadline = Date.now() + WRITE_FOR_MS; Date.now() < deadline; isFirst = false) {
     try {
-      // Only `prices` overwrites other currencies, and is worth a race against sales.
-      return await send(ifPrices ? { ...body, if_version: item.version } : body);
+      return await attempt(isFirst);
     } catch (error) {
       if (!isRefused(error, "version_mismatch")) throw error;
     }
   }
   throw new Error("The item sells too fast. Try again in a moment.");
 }
+
+/** kassa recognizes the repeat of a count only with the same version. So the stored version changes only once kassa has refused it. */
+const recordCount = ({ path, location, units }: NonNullable<Write["ifOnHand"]>, send: Send) =>
+  raceSales(async (isFirst) => {
+    if (!isFirst) {
+      const item = await read<Item>(path);
+      const [{ on_hand, version }, write] = [item.locations[location] ?? item, pendingWrite()!];
+      if (on_hand !== units) throw new Outdated();
+      store({ ...write, body: { ...write.body, if_version: version }, wasSent: false });
+    }
+    return send(pendingWrite()!.body);
+  });
+
+/** The version is read just before each attempt, and only other prices are a conflict. */
+const replacePrices = ({ path, body, ifPrices, ifPrice }: Write, send: Send) =>
+  raceSales(async () => {
+    const item = await read<Item>(path);
+    const text = (prices: Item["prices"]) => String(Object.entries(prices).sort());
+    const has = ({ prices, price }: ItemSettings) => (prices ? text(prices) === text(item.prices) : price === (item.has_price ? item.price : null));
+    if (has(body as ItemSettings)) return item;
+    if (!has({ prices: ifPrices, price: ifPrice })) throw new Outdated();
+    // Only `prices` overwrites other currencies, and is worth a race against sales.
+    return send(ifPrices ? { ...body, if_version: item.version } : body);
+  });

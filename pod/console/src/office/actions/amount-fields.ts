@@ -3,7 +3,7 @@
 import type { Order } from "kassa-client";
 import { make } from "../../dom";
 import { exact, money, parseAmount } from "../amounts";
-import { amountInput, checkboxField, input } from "../fields";
+import { amountInput, checkbox, checkboxField } from "../fields";
 import { itemName } from "../names";
 import type { Entered, Terms } from "../refund-terms";
 import { button, muted, toolbar } from "../widgets";
@@ -21,7 +21,7 @@ export interface AmountFields {
 }
 
 export function amountFields(order: Order, isAmountRequired: boolean): AmountFields {
-  const [amount, tax, lines] = [amountInput(isAmountRequired), amountInput(false), lineChoice(order)];
+  const [amount, tax, lines] = [amountInput(isAmountRequired, "amount"), amountInput(false, "tax"), lineChoice(order)];
   const parse = ({ value }: HTMLInputElement) => (value.trim() ? parseAmount(value, order.currency) : undefined);
   return {
     amount,
@@ -46,7 +46,7 @@ function lineChoice(order: Order): { element: HTMLElement; read(): number[] } {
   const show = (amount: string) => money(amount, order.currency);
   const rows = order.lines.flatMap((line, index) => {
     const label = `${itemName(line)}: ${show(line.total)} with ${show(line.tax)} of tax`;
-    return exact(line.total) > 0n ? [{ index, label, box: input({ type: "checkbox" }) }] : [];
+    return exact(line.total) > 0n ? [{ index, label, box: checkbox(`tax of line ${index}`) }] : [];
   });
   const chooseAll = () => {
     for (const { box } of rows) box.checked = true;

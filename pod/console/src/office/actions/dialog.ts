@@ -1,12 +1,15 @@
 // The steps that all actions share: fill in a form, confirm what it will do, and wait for kassa.
 
-import { isRefused } from "kassa-client";
+import { Refused } from "kassa-client";
 import { byId, make, say } from "../../dom";
 import { explain } from "../api";
 import { form } from "../fields";
 import { hasRight, type Right } from "../rights";
+import { SignedOut } from "../token";
+import { writesOfOtherTabs } from "../unanswered";
 import { button, buttonLink, type Child, errorNote, failure, loading, muted, present, refresh, toolbar, type Warning, warningNotes } from "../widgets";
 import { acceptVersion, beginWrite, discardWrite, finishWrite, isRecent, newId, OrderChanged, Outdated, pendingWrite, type Write } from "../writes";
+import { keepEntries } from "./keep-entries";
 
 export interface Draft {
   /** An action without a title and fields has no form, and begins with its confirmation. */
@@ -37,8 +40,16 @@ export interface Subject<T> {
   actions(state: T): Offer<T>[];
 }
 
+/** A form whose write was not recorded, and why. */
+interface Refusal {
+  message: string;
+  fields: Child[];
+}
+
 const dialog = byId<HTMLDialogElement>("dialog");
 let isSending = false;
+/** Reopens the form of the pending write. A write has none after a reload, or if its action has no form. */
+let reopen: ((problem: Error) => void) | undefined;
 
 /** A button for each action that the token may take. Without a `className`, the first button stands out. */
 export const actionButtons = <T>(subject: Subject<T>, className?: string) =>
@@ -53,12 +64,34 @@ export function resumeWrite() {
   else remind();
 }
 
+/** Calls `signOut`, once the user knows of the unanswered writes of all tabs. */
+export function confirmSignOut(signOut: () => void) {
+  const writes = present<Write>(pendingWrite(), ...writesOfOtherTabs.values());
+  if (!writes.length) return signOut();
+  const places = writes.map((write) =>
+    make("li", "", namedMessage(write, `“${write.question}” Check the ${write.path.startsWith("orders/") ? "history" : "statement"}.`)));
+  const advice = "It may or may not be recorded. Sign out stops repeating it and forgets it, so check it before anybody enters it again.";
+  const buttons = toolbar(closeButton(), stepButton("Sign out anyway", signOut, "primary"));
+  show(undefined, "A change is unanswered", ...warningNotes([advice]), make("ul", "effects", ...places), buttons);
+}
+
+/** Leaves no trace of the user's actions in this tab. */
+export function forgetActions() {
+  discardWrite();
+  writesOfOtherTabs.clear();
+  reopen = undefined;
+  dialog.close();
+  dialog.replaceChildren();
+  say(byId("notice"), "");
+  remind();
+}
+
 const namedMessage = ({ subject }: Write, text: string) => make("span", "", subject ? `${subject}: ${text}` : text);
 
 function remind() {
   const [write, reminder] = [pendingWrite(), byId("unfinished")];
   reminder.hidden = !write;
-  if (write) reminder.firstChild!.replaceWith(namedMessage(write, "Your last change may not be recorded yet. "));
+  reminder.firstChild!.replaceWith(write ? namedMessage(write, "Your last change may not be recorded yet. ") : "");
 }
 
 dialog.onclose = remind;
@@ -80,9 +113,10 @@ const closeButton = () => stepButton("Close", () => dialog.close());
 const effects = (write: Write) => make("ul", "effects", ...write.effects.map((effect) => make("li", "", effect)));
 
 /** Reads the subject again and says what has changed, because its view may have been open for hours. */
-async function start<T>(label: string, subject: Subject<T>, action: Action<T>, warning?: string) {
+async function start<T>(label: string, subject: Subject<T>, action: Action<T>, refusal?: Refusal) {
   if (pendingWrite()) return showPending();
-  const restart = (warning?: string) => start(label, subject, action, warning);
+  const restart = (refusal?: Refusal) => start(label, subject, action, refusal);
+  const cause = present(refusal && errorNote(refusal.message));
   const placeholder = loading();
   const isWanted = () => dialog.open && placeholder.isConnected;
   say(byId("notice"), "");
@@ -94,19 +128,22 @@ async function start<T>(label: string, subject: Subject<T>, action: Action<T>, w
     const changes = subject.changes(subject.seen, now);
     const changed = changes.length > 0 && `Something has changed since you opened this page. ${changes.join(" ")}`;
     if (changed) refresh();
-    if (draft) edit(subject.title, { ...draft, warnings: [changed, ...(draft.warnings ?? [])] }, restart, warning);
-    else show(subject.title, `“${label}” is no longer possible`, ...warningNotes([changed]), toolbar(closeButton()));
+    if (!draft) return show(subject.title, `“${label}” is no longer possible`, ...cause, ...warningNotes([changed]), toolbar(closeButton()));
+    if (refusal) keepEntries(refusal.fields, draft.fields ?? []);
+    edit(subject.title, { ...draft, warnings: [changed, ...(draft.warnings ?? [])] }, restart, refusal?.message);
   } catch (error) {
-    if (isWanted()) show(subject.title, label, failure(error as Error, () => restart(warning)), toolbar(closeButton()));
+    if (isWanted()) show(subject.title, label, ...cause, failure(error as Error, () => restart(refusal)), toolbar(closeButton()));
   }
 }
 
-function edit(subject: string, draft: Draft, restart: (warning: string) => void, warning?: string) {
-  if (!draft.title || !draft.fields) return confirm(subject, draft, closeButton());
+function edit(subject: string, draft: Draft, restart: (refusal: Refusal) => void, warning?: string) {
+  const { title, fields } = draft;
+  if (!title || !fields) return confirm(subject, draft, closeButton());
   const onRefusal = (problem: Error) => {
-    const isOutdated = problem instanceof Outdated || isRefused(problem, "version_mismatch");
-    if (isOutdated) restart("Nothing was recorded, because the numbers have changed meanwhile. Please check them again.");
-    else edit(subject, draft, restart, `Nothing was recorded. ${explain(problem)}`);
+    const message = `Nothing was recorded. ${explain(problem)}`;
+    // The form has checked its entries, so a refusal mostly means that the subject has changed.
+    if (problem instanceof Outdated || problem instanceof Refused) restart({ message, fields });
+    else edit(subject, draft, restart, message);
   };
   const review = () => {
     try {
@@ -116,7 +153,7 @@ function edit(subject: string, draft: Draft, restart: (warning: string) => void,
     }
   };
   const buttons = toolbar(closeButton(), make("button", "primary", "Review"));
-  show(subject, draft.title, form("stack", review, ...present(warning && errorNote(warning)), ...warningNotes(draft.warnings), ...draft.fields, buttons));
+  show(subject, title, form("stack", review, ...present(warning && errorNote(warning)), ...warningNotes(draft.warnings), ...fields, buttons));
 }
 
 function confirm(subject: string, draft: Draft, back: Child, onRefusal?: (problem: Error) => void) {
@@ -124,28 +161,31 @@ function confirm(subject: string, draft: Draft, back: Child, onRefusal?: (proble
   const { warnings = [], ...write } = { id, subject, ...draft.plan(id) };
   const agree = () => {
     beginWrite(write);
-    send(onRefusal);
+    reopen = onRefusal;
+    send();
   };
   const notes = warningNotes([...(draft.warnings ?? []), ...warnings]);
   show(write.subject, write.question, ...notes, effects(write), toolbar(back, stepButton("Confirm", agree, "primary")));
 }
 
-async function send(onRefusal?: (problem: Error) => void) {
+async function send() {
   if (isSending) return;
   isSending = true;
   showPending();
   const write = pendingWrite()!;
   const outcome = await finishWrite().catch((problem: Error) => problem);
   isSending = false;
+  if (outcome instanceof SignedOut) return;
   if (typeof outcome === "string") {
     dialog.close();
+    if (location.hash === write.redirect?.[0]) history.replaceState(null, "", write.redirect[1]);
     byId("notice").replaceChildren(namedMessage(write, outcome), ...present(write.onward && buttonLink(...write.onward)));
   } else if (outcome instanceof OrderChanged) {
     showConflict(outcome);
   } else if (pendingWrite()) {
     showPending(explain(outcome));
-  } else if (onRefusal) {
-    onRefusal(outcome);
+  } else if (reopen) {
+    reopen(outcome);
   } else {
     show(write.subject, "Nothing was recorded", errorNote(explain(outcome)), toolbar(closeButton()));
   }
@@ -172,5 +212,5 @@ function showPending(cause = "") {
   const write = pendingWrite()!;
   if (isSending) return show(write.subject, write.question, effects(write), loading("Recording …"));
   const advice = errorNote(`${cause} This change may or may not be recorded. Trying again is safe: it is never recorded twice.`);
-  show(write.subject, write.question, effects(write), advice, toolbar(closeButton(), stepButton("Try again", () => send(), "primary")));
+  show(write.subject, write.question, effects(write), advice, toolbar(closeButton(), stepButton("Try again", send, "primary")));
 }

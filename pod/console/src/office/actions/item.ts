@@ -1,21 +1,24 @@
 // Receiving, counting and transferring an item's units, and changing the item's name and the terms on which it is sold.
 
-import type { Item, Location } from "kassa-client";
+import type { Item } from "kassa-client";
 import { path } from "kassa-client/transport";
 import { count } from "../../dom";
 import { isolate } from "../../text";
-import { decimal, money, parsePrice } from "../amounts";
-import { amountInput, currencyChoice, field, noteInput, quantityInput, select } from "../fields";
+import { currencyName, decimal, money, parsePrice } from "../amounts";
+import { amountInput, currencyChoice, excessOf, field, noteInput, quantityInput, select } from "../fields";
 import { itemName } from "../names";
 import { hasRight } from "../rights";
 import { emptyLocation, missingPrice, mistypedRecall, priceJump, scannedAmount, scannedUnits, unpayablePrice, unusedCurrency } from "../warnings";
 import { muted } from "../widgets";
-import { locationName, locationsOf, plural, pricesOf } from "../wording";
+import { locationName, locationsByUse, locationsOf, MAIN_STOCK, plural, pricesOf } from "../wording";
 import { shopCurrencies } from "./currencies";
 import type { Draft, Plan } from "./dialog";
 
-export function receive(item: Item): Draft {
-  const [place, units, note] = [locationChoice(item, "Location"), quantityInput(1), noteInput()];
+/** kassa's limit for an item's prices in named currencies. */
+const PRICES_MAX = 16;
+
+export function receive(item: Item, location: string): Draft {
+  const [place, units, note] = [locationChoice(item, "Location", location), quantityInput(1), noteInput()];
   return {
     title: `Receive ${itemName(item)}`,
     fields: [...place.fields, field("Units received", units), field("Note (optional)", note)],
@@ -24,18 +27,18 @@ export function receive(item: Item): Draft {
       return {
         ...adjustment(item, id),
         body: { delta, location: to.id || undefined, reason: note.value.trim() || "Received" },
-        question: `Receive ${plural(delta, "unit")} of ${itemName(item)}?`,
+        question: `Receive ${plural(delta, "unit")} of ${itemName(item)}${where(item, to)}?`,
         warnings: [scannedUnits(item, units), emptyLocation(item, to)],
         effects: [change(to, delta)],
         balance: String(to.on_hand + delta),
-        done: `Received ${plural(delta, "unit")}.`,
+        done: `Received ${plural(delta, "unit")}${where(item, to)}.`,
       };
     },
   };
 }
 
-export function recount(item: Item): Draft {
-  const [place, units, note] = [locationChoice(item, "Location"), quantityInput(0), noteInput()];
+export function recount(item: Item, location: string): Draft {
+  const [place, units, note] = [locationChoice(item, "Location", location), quantityInput(0), noteInput()];
   const hint = muted("Count all units, also those that are held or waiting to be shipped.");
   return {
     title: `Count ${itemName(item)}`,
@@ -43,22 +46,23 @@ export function recount(item: Item): Draft {
     plan(id) {
       const [at, counted] = [place.read(), units.valueAsNumber];
       const promised = at.held + at.committed;
-      if (counted < promised) return shortage(item, counted, promised);
+      if (counted < promised) return shortage(item, at, counted, promised);
       return {
         ...adjustment(item, id),
         body: { count: counted, location: at.id || undefined, if_version: at.version, reason: note.value.trim() || "Counted" },
-        question: `Set ${itemName(item)} to ${plural(counted, "unit")}?`,
+        ifOnHand: { path: path`items/${item.sku}`, location: at.id, units: at.on_hand },
+        question: `Set ${itemName(item)}${where(item, at)} to ${plural(counted, "unit")}?`,
         warnings: [scannedUnits(item, units), counted > 0 && emptyLocation(item, at)],
         effects: [change(at, counted - at.on_hand)],
-        done: `Recorded a count of ${plural(counted, "unit")}.`,
+        done: `Recorded a count of ${plural(counted, "unit")}${where(item, at)}.`,
       };
     },
   };
 }
 
 /** kassa records no count below the units of open orders, and would go on selling the missing units. */
-function shortage(item: Item, counted: number, promised: number): Plan {
-  const cause = `A count of ${count(counted)} cannot be recorded, because open orders need ${plural(promised, "unit")}.`;
+function shortage(item: Item, at: { id: string }, counted: number, promised: number): Plan {
+  const cause = `A count of ${count(counted)}${where(item, at)} cannot be recorded, because open orders need ${plural(promised, "unit")}.`;
   const missing = `${plural(promised - counted, "unit")} in open orders`;
   const steps = `Cancel ${missing}, count again, and then put the item back on sale.`;
   if (!hasRight("shop")) throw new Error(`${cause} Ask a colleague to stop the sale and cancel ${missing}, and then count again.`);
@@ -72,7 +76,8 @@ function shortage(item: Item, counted: number, promised: number): Plan {
 }
 
 export function transfer(item: Item): Draft {
-  const [source, target, units] = [locationChoice(item, "From"), locationChoice(item, "To", 1), quantityInput(1)];
+  const [first, second] = locationsByUse(item).map(([id]) => id);
+  const [source, target, units] = [locationChoice(item, "From", first!), locationChoice(item, "To", second!), quantityInput(1)];
   return {
     title: `Transfer ${itemName(item)}`,
     fields: [...source.fields, ...target.fields, field("Units to move", units)],
@@ -80,13 +85,16 @@ export function transfer(item: Item): Draft {
       const [from, to, delta] = [source.read(), target.read(), units.valueAsNumber];
       if (from.id === to.id) throw new Error("Choose two different locations.");
       if (delta > from.available) throw new Error(`${locationName(from.id)} has only ${plural(from.available, "unit")} available.`);
+      const route = `from ${locationName(from.id)} to ${locationName(to.id)}`;
+      // A transfer's entries name only their own location, so the reason tells the other.
+      const reason = `Transferred from ${from.id || MAIN_STOCK} to ${to.id || MAIN_STOCK}`;
       return {
         ...adjustment(item, id),
-        body: { delta, from: from.id, location: to.id, reason: "Transferred" },
-        question: `Transfer ${plural(delta, "unit")} of ${itemName(item)}?`,
+        body: { delta, from: from.id, location: to.id, reason: excessOf(reason) ? "Transferred" : reason },
+        question: `Transfer ${plural(delta, "unit")} of ${itemName(item)} ${route}?`,
         warnings: [!to.id && emptyLocation(item, to)],
         effects: [change(from, -delta), change(to, delta)],
-        done: `Transferred ${plural(delta, "unit")}.`,
+        done: `Transferred ${plural(delta, "unit")} ${route}.`,
       };
     },
   };
@@ -102,17 +110,49 @@ export async function reprice(item: Item): Promise<Draft> {
     plan() {
       const [currency, amount] = [choice.read(), parsePrice(typed.value)];
       const [price, before] = [decimal(amount), prices.get(currency)];
+      if (currency && !before && Object.keys(item.prices).length >= PRICES_MAX) {
+        throw new Error(`An item can have prices in ${PRICES_MAX} currencies. Use Remove price first.`);
+      }
+      const inCurrency = currencies.some(Boolean) || currency ? ` in ${currencyName(currency)}` : "";
       return {
         method: "PUT",
         path: path`items/${item.sku}`,
         ...(currency ? { body: { prices: { ...item.prices, [currency]: price } }, ifPrices: item.prices } : { body: { price }, ifPrice: before ?? null }),
-        question: `Sell ${itemName(item)} for ${money(price, currency)}?`,
+        question: `Sell ${itemName(item)}${inCurrency} for ${money(price, currency)}?`,
         warnings: [unpayablePrice(amount, currency), scannedAmount(typed.value) || priceJump(amount, before), unusedCurrency(currency, currencies)],
         effects: [
           before ? `The price so far is ${money(before, currency)}.` : "The item has no price in this currency so far.",
           "Existing orders, and prices in other currencies, stay as they are.",
         ],
-        done: `Changed the price to ${money(price, currency)}.`,
+        done: `Changed the price${inCurrency} to ${money(price, currency)}.`,
+      };
+    },
+  };
+}
+
+/** kassa cannot remove the price in the unnamed currency. */
+export function removePrice(item: Item): Draft {
+  const choice = select(Object.entries(item.prices).map(([currency, price]) => [currency, `${currency}: ${money(price, currency)}`]));
+  return {
+    title: `Remove a price of ${itemName(item)}`,
+    fields: [field("Currency", choice)],
+    plan() {
+      const currency = choice.value;
+      const { [currency]: price, ...prices } = item.prices;
+      if (!price) throw new Error(`The price in ${currency} is removed already.`);
+      return {
+        method: "PUT",
+        path: path`items/${item.sku}`,
+        body: { prices },
+        ifPrices: item.prices,
+        question: `Remove the price in ${currency} of ${itemName(item)}?`,
+        warnings: [pricesOf(item).size === 1 && "This is the item's only price."],
+        effects: [
+          `The price so far is ${money(price, currency)}.`,
+          `New orders in ${currency} can buy the item only if they bring their own price.`,
+          "Existing orders, and prices in other currencies, stay as they are.",
+        ],
+        done: `Removed the price in ${currency}.`,
       };
     },
   };
@@ -155,11 +195,13 @@ const adjustment = (item: Item, id: string) => ({ method: "PUT" as const, path: 
 const change = ({ id, on_hand }: { id: string; on_hand: number }, delta: number) =>
   `${locationName(id)} goes from ${count(on_hand)} to ${count(on_hand + delta)} on hand.`;
 
-/** Lists the locations with units first, and an empty unnamed one last. Has no field if the item has only its unnamed location. */
-function locationChoice(item: Item, label: string, selectedIndex = 0) {
-  const rank = (id: string, { on_hand }: Location) => (on_hand ? 0 : id ? 1 : 2);
-  const locations = locationsOf(item).sort(([idA, a], [idB, b]) => rank(idA, a) - rank(idB, b));
-  const choice = Object.assign(select(locations.map(([id]) => [id, locationName(id)])), { selectedIndex });
+/** Such as " at Leeds", or nothing if the item has only its unnamed location. */
+const where = (item: Item, { id }: { id: string }) => (locationsOf(item).length > 1 ? ` at ${locationName(id)}` : "");
+
+/** Begins on the location `value`. Has no field if the item has only its unnamed location. */
+function locationChoice(item: Item, label: string, value: string) {
+  const locations = locationsByUse(item);
+  const choice = Object.assign(select(locations.map(([id]) => [id, locationName(id)])), { value });
   return {
     fields: locations.length > 1 ? [field(label, choice)] : [],
     read() {

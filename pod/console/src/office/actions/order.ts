@@ -3,7 +3,7 @@
 import type { NewRefund, NewShipment, Order, OrderLine } from "kassa-client";
 import { path } from "kassa-client/transport";
 import { isolate } from "../../text";
-import { nextParcelPath } from "../addresses";
+import { nextParcelPath, slipPath } from "../addresses";
 import { money } from "../amounts";
 import { kassa } from "../api";
 import { showTime } from "../dates";
@@ -12,7 +12,7 @@ import { learnNames } from "../names";
 import { isRefundedInFull, type LineUnits, refundedByAmount, unitsToShip, unshippedUnits } from "../pricing";
 import { hasLevel4 } from "../settings";
 import { scannedSku } from "../warnings";
-import { present } from "../widgets";
+import { address, present } from "../widgets";
 import { describeUnits, orderTitle, unitCount } from "../wording";
 import { orderChanges } from "./changes";
 import type { Draft, Offer, Subject } from "./dialog";
@@ -58,6 +58,7 @@ function ship(order: Order): Draft {
         ),
         done: `Shipped ${unitCount(lines)}.`,
         onward: ["Next parcel", nextParcelPath(order.ref)],
+        redirect: [address(slipPath(order.ref)), address(slipPath(order.ref), { shipment: id })],
       };
     },
   };

@@ -55,14 +55,14 @@ export function settle(order: Order): Draft {
   };
 }
 
-/** The corrections of the order's refund with this index. */
-export function refundCorrections(index: number) {
+/** The corrections of the order's refund with this index. Money that the provider had given back is not offered again: it may be a won dispute's. */
+export function refundCorrections(index: number, isSettled: boolean) {
   const voiding: Offer<Order> = ["Void refund", (order) => voidRefund(order, order.refunds[index]!), "shop"];
   const repeating: Offer<Order> = ["Refund again", (order) => refundAgain(order, index), "shop"];
   return (order: Order) => {
     const { amount, voided } = order.refunds[index]!;
     const owed = voided && !order.refunds.some(({ id }) => id.endsWith(AGAIN + index)) ? exact(voided.amount) : 0n;
-    return present(amount !== "0" && voiding, owed > 0n && owed <= amountLeft(order) && repeating);
+    return present(amount !== "0" && voiding, !isSettled && owed > 0n && owed <= amountLeft(order) && repeating);
   };
 }
 
@@ -83,7 +83,7 @@ function voidRefund(order: Order, refund: Refund): Draft {
       body: { reason: reason.value.trim(), if_version: order.version },
       question: `Void the refund of ${show(refund.amount)}?`,
       effects: present(
-        "The money no longer counts as refunded, and can be refunded again.",
+        refund.settled_amount === "0" ? "The money no longer counts as refunded, and can be refunded again." : "The money no longer counts as given back.",
         refund.wallet_amount !== "0" && `${show(refund.wallet_amount)} is taken out of the customer's wallet at once.`,
         refund.lines.length > 0 && `The units stay ${refund.unshipped ? "cancelled" : "returned"}.`,
       ),
@@ -100,7 +100,7 @@ function refundAgain(order: Order, index: number): Draft {
   return {
     title: `Refund the voided ${shown} again`,
     warnings: [
-      // A voided refund no longer shows whether it was settled, and its reference is optional.
+      // Only a voided refund's entries show that it was settled, and they may be out of reach.
       order.external_amount !== "0" && "Go on only if you still owe this money. If it was a chargeback that you won, this gives the money away again.",
       !!later && `${money(later.amount, order.currency)} was refunded on ${showTime(later.time)}. Check that this is not the same money.`,
     ],

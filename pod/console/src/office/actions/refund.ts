@@ -4,12 +4,15 @@ import type { Order, OrderLine } from "kassa-client";
 import { make } from "../../dom";
 import { isolate } from "../../text";
 import { decimal, money } from "../amounts";
-import { checkboxField, field, input, noteInput, select } from "../fields";
-import { amountLeft, priceRefund, refundedByAmount, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits } from "../pricing";
+import { checkbox, checkboxField, field, noteInput, select } from "../fields";
+import {
+  amountLeft, hasUnsharedDiscount, leavesUnits, priceRefund, refundedByAmount, settledWithoutUnits, type Split, splitRefund, taxLeft, unitsToReturn,
+  unitsToShip, unshippedUnits,
+} from "../pricing";
 import { type CheckedTerms, checkTerms, hasStock, refundTerms } from "../refund-terms";
 import { hasLevel4 } from "../settings";
 import { type Child, muted, present } from "../widgets";
-import { describeUnits, listUnits, totalQuantity, unitCount } from "../wording";
+import { describeUnits, listUnits, unitCount } from "../wording";
 import { amountFields } from "./amount-fields";
 import type { Draft } from "./dialog";
 import { isFull, put } from "./order";
@@ -29,7 +32,7 @@ export function refund(order: Order): Draft {
 
 function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): Draft {
   const show = (amount: bigint | string) => money(amount, order.currency);
-  const [restock, cancelToo] = [input({ type: "checkbox", checked: true }), input({ type: "checkbox", checked: true })];
+  const [restock, cancelToo] = [checkbox("restock", true), checkbox("cancel too", true)];
   const [typed, target, reason] = [amountFields(order, false), targetChoice(order), noteInput()];
   const toPack = unshippedUnits(order);
   const restockField = checkboxField("Put the units back on sale", restock);
@@ -38,7 +41,8 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
 
   const update = () => {
     const terms = refundTerms(order, { ...choices(), ...typed.peek() });
-    typed.amount.placeholder = `${show(priceRefund(order, picker.read()).amount)} for the chosen units`;
+    const value = show(priceRefund(order, picker.read()).amount);
+    typed.amount.placeholder = terms.asksForAmount ? `Needed: what is still owed of ${value}` : `${value} for the chosen units`;
     typed.suggest(terms);
     cancelField.hidden = !terms.mayCancel;
     restockField.hidden = !picker.hasStock && !terms.unshipped;
@@ -46,8 +50,8 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
   const fields = make("div", "stack", ...present<Child>(
     !isCancellation && toPack.length > 0 && muted("A partial refund stops no parcel. For units that are not shipped yet, use Cancel."),
     ...picker.fields,
-    field(`Amount (optional, up to ${show(amountLeft(order))})`, typed.amount),
-    !order.currency && order.discount !== "0" && muted(`The suggested amount ignores the order's discount of ${show(order.discount)}.`),
+    field(`Amount (${settledWithoutUnits(order) ? "" : "optional, "}up to ${show(amountLeft(order))})`, typed.amount),
+    hasUnsharedDiscount(order) && muted(`The suggested amount is the units' share of the total, after the order's discount of ${show(order.discount)}.`),
     typed.lineChoice,
     order.currency && field(`Tax in the amount (optional, up to ${show(taxLeft(order))})`, typed.tax),
     cancelField,
@@ -99,11 +103,10 @@ function warnings(order: Order, { lines, unshipped, amount, isDefaultAmount, tax
   const unrefunded = order.lines.map((line, index) => ({ line: index, quantity: line.quantity - line.refunded })).filter(({ quantity }) => quantity);
   // A refund of all the money also pays back the lines that it does not name.
   const withoutStock = (rest ? lines : unrefunded).filter(({ line }) => !order.lines[line]!.stock);
-  const leavesUnits = totalQuantity(lines) < totalQuantity(unrefunded);
   return [
     amount > 0n && unshipped && withoutStock.length > 0 &&
       `This also refunds ${listUnits(order, withoutStock)}. Leave out anything that the customer already has, such as a delivered gift card.`,
-    amount > 0n && isDefaultAmount && reduction > 0n && leavesUnits &&
+    amount > 0n && isDefaultAmount && reduction > 0n && leavesUnits(order, lines) &&
       `${show(reduction)} was refunded earlier as an amount, which the units' value ignores. If that was for these units, enter a lower amount.`,
     !rest && toPack.length > 0 &&
       `The order is then refunded in full, but stays on the list to pack with ${listUnits(order, toPack)}. Use Cancel to stop that parcel.`,

@@ -13,7 +13,7 @@ import { kassa } from "../api";
 import { showTime } from "../dates";
 import { hasLevel4 } from "../settings";
 import { link, muted, paragraphs, present, toolbar } from "../widgets";
-import { describeUnits, plural, unitCount } from "../wording";
+import { describeUnits, listUnits, plural, unitCount } from "../wording";
 
 /** How far back the customer's statement is searched. */
 const STATEMENT_PAGES_MAX = 8;
@@ -23,8 +23,7 @@ const LINES_UNFOLDED_MAX = 2;
 
 interface Step { time: string; title: string; actor?: string | null; units?: string[]; details?: string[]; isVoided?: boolean; controls?: Node[] }
 
-export async function history(order: Order) {
-  const entries = await laterEntries(order);
+export function history(order: Order, entries: Entry[]) {
   const wasPaidAtOnce = order.paid_at === order.created_at;
   const steps = present<Step>(
     { time: order.created_at, title: wasPaidAtOnce ? "Placed and paid" : "Placed" },
@@ -41,7 +40,7 @@ export async function history(order: Order) {
 }
 
 /** The entry of each version after the order's first. Only entries name actors, and steps such as an expiry. */
-async function laterEntries({ customer, ref, version }: Order) {
+export async function laterEntries({ customer, ref, version }: Order) {
   const entries: Entry[] = [];
   const statement = kassa().listCustomerEntries(customer, { limit: STATEMENT_PAGE_SIZE }).pages();
   for (let pages = 0; entries.length < version - 1 && pages < STATEMENT_PAGES_MAX; pages++) {
@@ -51,6 +50,10 @@ async function laterEntries({ customer, ref, version }: Order) {
   }
   return entries.reverse();
 }
+
+/** Whether the provider had given this money back. Once a refund is voided, only its entries tell. */
+export const isSettled = (refund: Refund, entries: Entry[]) =>
+  [refund, ...entries.filter((entry) => entry.refund === refund.id)].some(({ settled_amount }) => (settled_amount ?? "0") !== "0");
 
 const showStep = ({ time, title, actor, units = [], details = [], isVoided, controls = [] }: Step) =>
   make("li", isVoided ? "voided" : "",
@@ -87,19 +90,21 @@ const voidedShipmentSteps = (order: Order, { voided, ...shipment }: VoidedShipme
 
 function refundSteps(order: Order, refund: Refund, entries: Entry[]): Step[] {
   const show = (amount: string) => money(amount, order.currency);
-  const { voided, settled_amount = "0" } = refund;
+  const [{ voided }, { tax }, settled] = [refund, refund.voided ?? refund, isSettled(refund, entries)];
   const actor = (isVoid: boolean) => entries.find((entry) => entry.refund === refund.id && (entry.kind === "order.refund_voided") === isVoid)?.actor;
   const amount = show((voided ?? refund).amount);
-  const controls = correctionButtons(order, refundCorrections(order.refunds.indexOf(refund)));
+  const controls = correctionButtons(order, refundCorrections(order.refunds.indexOf(refund), settled));
   const step = {
     time: refund.time,
     title: refund.unshipped ? `Cancelled ${unitCount(refund.lines)} for ${amount}` : `Refunded ${amount}`,
     actor: actor(false),
     units: describeUnits(order, refund.lines, Infinity),
     details: present(
+      ...restocking(order, refund),
+      order.tax !== "0" && `Includes ${show(tax)} of tax`,
       refund.external_amount !== "0" && `${show(refund.external_amount)} for the shop's program to pay to the card`,
       refund.wallet_amount !== "0" && `${show(refund.wallet_amount)} to the wallet`,
-      settled_amount !== "0" && "Already given back by the provider",
+      settled && "Already given back by the provider",
       refund.reference && `Provider's reference: ${isolate(refund.reference)}`,
       refund.reason && `Reason: ${isolate(refund.reason)}`,
       // The list of kassa-stripe names a refund by its id.
@@ -112,6 +117,13 @@ function refundSteps(order: Order, refund: Refund, entries: Entry[]): Step[] {
     { ...step, isVoided: !refund.unshipped },
     { time: voided.time, title: `Voided the refund of ${amount}`, actor: actor(true), details: [`Reason: ${isolate(voided.reason)}`], controls },
   ];
+}
+
+function restocking(order: Order, { lines }: Refund) {
+  const stock = lines.filter(({ line }) => order.lines[line]!.stock);
+  const [restocked, others] = [stock.filter(({ restock }) => restock), stock.filter(({ restock }) => !restock)];
+  if (restocked.length && others.length) return [`Back on sale: ${listUnits(order, restocked)}`, `Not back on sale: ${listUnits(order, others)}`];
+  return stock.length ? [restocked.length ? "The units went back on sale" : "The units did not go back on sale"] : [];
 }
 
 /** A step that the order itself does not show. */

@@ -1,11 +1,12 @@
 // One item: its prices, its units at each location, its open orders, and the statement of one location.
 
 import type { Item, Location, Order } from "kassa-client";
+import { queryString } from "kassa-client/transport";
 import { count, make } from "../../dom";
 import { isolate } from "../../text";
 import { itemChanges } from "../actions/changes";
 import { actionButtons, type Offer } from "../actions/dialog";
-import { putOnSale, receive, recount, rename, reprice, takeOffSale, transfer } from "../actions/item";
+import { putOnSale, receive, recount, removePrice, rename, reprice, takeOffSale, transfer } from "../actions/item";
 import { exact, money } from "../amounts";
 import { itemPath } from "../addresses";
 import { kassa } from "../api";
@@ -13,28 +14,34 @@ import { itemName } from "../names";
 import { unitsToShip } from "../pricing";
 import { hasLevel4 } from "../settings";
 import { mistypedRecall, unpayablePrice } from "../warnings";
-import { badge, card, type Column, type Fact, facts, growingTable, heading, link, present, table, tabs, toolbar, warningNotes } from "../widgets";
-import { locationName, locationsOf, pricesOf, totalUnits } from "../wording";
+import { address, badge, card, type Column, type Fact, facts, growingTable, heading, present, table, tabs, toolbar, warningNotes } from "../widgets";
+import { locationName, locationsByUse, locationsOf, pricesOf, totalUnits } from "../wording";
 import { CUSTOMER, FILTERS, ID, PLACED } from "./order-list";
 import { signed, statement } from "./statement";
 
 const UNITS: [string, keyof Location][] = [["Available", "available"], ["In checkout", "reserved"], ["Held", "held"], ["To pack", "committed"], ["On hand", "on_hand"]];
 
-const actions = (item: Item) =>
-  present<Offer<Item>>(
-    ["Receive", receive, "warehouse"],
-    ["Count", recount, "warehouse"],
-    locationsOf(item).length > 1 && ["Transfer", transfer, "warehouse"],
-    ["Change price", reprice, "shop"],
-    hasLevel4() && ["Change name", rename, "shop"],
-    item.for_sale ? ["Take off sale", takeOffSale, "shop"] : ["Put on sale", putOnSale, "shop"],
-  );
+function actionsAt(location: string) {
+  const receiving: Offer<Item> = ["Receive", (item) => receive(item, location), "warehouse"];
+  const counting: Offer<Item> = ["Count", (item) => recount(item, location), "warehouse"];
+  return (item: Item) =>
+    present<Offer<Item>>(
+      receiving,
+      counting,
+      locationsOf(item).length > 1 && ["Transfer", transfer, "warehouse"],
+      ["Change price", reprice, "shop"],
+      Object.keys(item.prices).length > 0 && ["Remove price", removePrice, "shop"],
+      hasLevel4() && ["Change name", rename, "shop"],
+      item.for_sale ? ["Take off sale", takeOffSale, "shop"] : ["Put on sale", putOnSale, "shop"],
+    );
+}
 
-export async function itemView(sku: string, location: string) {
-  const path = itemPath(sku);
+/** `wanted` is the location that the address names, if any. */
+export async function itemView(sku: string, wanted: string | null) {
   const read = () => kassa().getItem(sku);
   const item = await read();
   const locations = locationsOf(item);
+  const [location] = locations.find(([id]) => id === wanted) ?? locationsByUse(item)[0]!;
   const figures = facts("figures", [
     ["Available", count(totalUnits(item, "available"))],
     ["On hand", count(totalUnits(item, "on_hand"))],
@@ -47,8 +54,9 @@ export async function itemView(sku: string, location: string) {
     ["Change", ({ delta }) => signed(delta, (size) => count(Number(size))), "number"],
     ["On hand", ({ balance }) => count(Number(balance)), "number"],
   ]);
-  const links = locations.map(([id]) => link(locationName(id), path, { location: id }));
-  const buttons = actionButtons({ title: `Item ${itemName(item)}`, seen: item, read, changes: itemChanges, actions });
+  // `link` would leave out the empty id of the unnamed location.
+  const links = locations.map(([id]) => Object.assign(make("a", "", locationName(id)), { href: address(itemPath(sku)) + queryString({ location: id }) }));
+  const buttons = actionButtons({ title: `Item ${itemName(item)}`, seen: item, read, changes: itemChanges, actions: actionsAt(location) });
   return [
     heading(item.name ? itemName(item) : `Item ${isolate(sku)}`, item.for_sale ? badge("On sale", "good") : badge("Off sale", "bad"), toolbar(...buttons)),
     ...warningNotes([!item.for_sale && mistypedRecall(item), ...[...pricesOf(item)].map(([currency, price]) => unpayablePrice(exact(price), currency))]),

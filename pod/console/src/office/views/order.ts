@@ -1,20 +1,20 @@
 // One order: its lines, its sums, its payment and its history.
 
-import type { Order, OrderLine } from "kassa-client";
+import type { Entry, Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
 import { isolate } from "../../text";
 import { actionButtons, type Offer } from "../actions/dialog";
 import { orderSubject, readOrder, release, shipping } from "../actions/order";
 import { cancel, refund } from "../actions/refund";
 import { settle } from "../actions/refund-corrections";
-import { exact, money, sum } from "../amounts";
+import { exact, min, money, sum } from "../amounts";
 import { customerPath, slipPath } from "../addresses";
 import { showTime } from "../dates";
 import { amountLeft, possiblyOwed, settleable, unitsToReturn, unitsToShip, unrepaidVoids, unshippedUnits } from "../pricing";
 import { hasLevel4, shopLink } from "../settings";
 import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, present, table, toolbar, warningNotes } from "../widgets";
 import { totalQuantity } from "../wording";
-import { history } from "./history";
+import { history, isSettled, laterEntries } from "./history";
 import { itemCell } from "./items";
 import { status } from "./order-list";
 
@@ -25,13 +25,19 @@ export async function orderView(ref: string) {
   const order = await readOrder(ref);
   const slip = present(unshippedUnits(order).length > 0 && buttonLink("Packing slip", slipPath(ref)));
   const links = present(shopLink("order", order.id), shopLink("customer", order.customer));
+  const warnings = make("div", "stack", ...voidWarnings(order, []));
+  const loadHistory = async () => {
+    const entries = await laterEntries(order);
+    warnings.replaceChildren(...voidWarnings(order, entries));
+    return history(order, entries);
+  };
   return [
     heading(`Order ${isolate(order.id)}`, status(order), toolbar(...actionButtons(orderSubject(order, actions)), ...slip)),
     make("p", "links", ...links),
-    ...warningNotes([voidWarning(order)]),
+    ...present(possiblyOwed(order) > 0n && warnings),
     make("div", "with-aside",
       card("Lines", order.lines.length ? [lines(order), sums(order)] : [empty("The order was released before any purchase arrived.")]),
-      make("div", "stack", card("Customer and payment", [details(order)]), card("History", [deferred(() => history(order))]))),
+      make("div", "stack", card("Customer and payment", [details(order)]), card("History", [deferred(loadHistory)]))),
   ];
 }
 
@@ -46,9 +52,18 @@ function actions(order: Order) {
   );
 }
 
-function voidWarning(order: Order) {
-  const owed = possiblyOwed(order);
-  return owed > 0n && `A refund was voided, so up to ${money(owed, order.currency)} may be owed to the customer. Check the history: a won dispute leaves nothing to pay.`;
+function voidWarnings(order: Order, entries: Entry[]) {
+  const owed = (settled: boolean) => {
+    const voids = unrepaidVoids(order).filter((refund) => isSettled(refund, entries) === settled);
+    return voids.length > 0 && money(min(sum(voids.map(({ voided }) => exact(voided!.amount))), amountLeft(order)), order.currency);
+  };
+  const [refunded, settled] = [owed(false), owed(true)];
+  return warningNotes([
+    refunded && `A refund was voided, so up to ${refunded} may be owed to the customer. Check the history: a won dispute leaves nothing to pay.`,
+    settled &&
+      "Money that the provider had given back was voided. If you won a dispute, nothing is owed. " +
+        `If a refund in the provider's dashboard failed, use Refund to pay up to ${settled}.`,
+  ]);
 }
 
 const price = (line: OrderLine) => exact(line.unit_price) * BigInt(line.quantity);

@@ -1,0 +1,203 @@
+// What the office's forms suggest, keep and say when the shop changes under them.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { act, confirm, controlOf, loaded, loseAnswers, open, page, prepare, review, sell, useOffice, v1, warns } from "./office.js";
+import { looksRight, press, shows } from "./shop.js";
+
+useOffice(["shop"]);
+
+const valuesOf = (...labels) => Promise.all(labels.map((label) => controlOf(label).inputValue()));
+
+/** Creates an item with 10 units in Amsterdam and in Berlin, and none in its unnamed location. */
+async function stock(sku) {
+  const item = `items/${sku}`;
+  await v1(item, { prices: { EUR: "10" }, locations: ["Amsterdam", "Berlin"] });
+  for (const location of ["Amsterdam", "Berlin"]) await v1(`${item}/adjustments/${location}`, { delta: 10, location, reason: "new" });
+  return item;
+}
+
+/** Sells one unit from Berlin, and waits until the stock knows. With `ship`, the unit stays on hand. */
+async function sellInBerlin(sku, ship) {
+  await v1(`customers/buyer/orders/${crypto.randomUUID()}`, { currency: "EUR", lines: [{ sku, quantity: 1, location: "Berlin" }], payment: "external", ship });
+  while ((await v1(`items/${sku}`)).locations.Berlin.reserved) await pause(20);
+}
+
+const onHand = async (item) => Object.values((await v1(item)).locations).map((units) => units.on_hand);
+
+async function confirmInVain(change) {
+  await press(page, "Confirm");
+  await shows(page, "dialog form .bad", "Nothing was recorded");
+  await warns(change);
+}
+
+test("a count that reopens keeps its location and its entries", async () => {
+  const item = await stock("counted");
+  await open(item);
+  await prepare("Count", { Location: ["Berlin"], Units: "7", Note: "shelf 4" }, "to 7 units?");
+  await sellInBerlin("counted", false);
+  await confirmInVain("Berlin went from 10 to 9 on hand.");
+  assert.deepEqual(await valuesOf("Location", "Units", "Note"), ["Berlin", "7", "shelf 4"]);
+  await looksRight(page, "office-reopened");
+  await review({});
+  await shows(page, "#dialog-title", "Set counted at Berlin to 7 units?");
+  await confirm();
+  await shows(page, "#notice", "Recorded a count of 7 units at Berlin.");
+  assert.deepEqual(await onHand(item), [10, 7]);
+});
+
+test("a price that reopens keeps its currency, even one that is no longer on offer", async () => {
+  const item = await stock("priced");
+  await v1(item, { prices: { EUR: "10", GBP: "8" } });
+  await open(item);
+  await prepare("Change price", { Currency: ["GBP"], "New price": "9" }, "for £9.00?");
+  await v1(item, { prices: { EUR: "11" } });
+  await confirmInVain("from €10.00 to €11.00");
+  assert.deepEqual(await valuesOf("Currency", "New price"), ["GBP", "9"]);
+  await review({});
+  await confirm();
+  await shows(page, "#notice", "Changed the price in GBP to £9.00.");
+
+  await prepare("Change price", { Currency: ["other"], "Three-letter": "chf", "New price": "12" }, "Sell priced in CHF");
+  await v1(item, { prices: { EUR: "12" } });
+  await confirmInVain("from €11.00 to €12.00");
+  await review({});
+  await confirm();
+  assert.deepEqual((await v1(item)).prices, { CHF: "12", EUR: "12" });
+});
+
+test("a shipment or a cancellation that reopens keeps its entries, and takes no line that is new on offer", async () => {
+  const { order } = await sell("parcel", { lines: [{ sku: "parcel", quantity: 6 }, { sku: "parcel", quantity: 2, unit_price: "1" }] });
+  const units = () => page.locator(".picker input").evaluateAll((inputs) => inputs.map((input) => input.value));
+  await v1(`${order}/shipments/wrong`, { lines: [{ line: 1, quantity: 2 }] });
+  await open(order);
+  await prepare("Ship", { Units: "2", Tracking: "DHL-1" }, "Ship 2 units?");
+  await v1(`${order}/shipments/wrong/void`, { reason: "still here" }, "POST");
+  await confirmInVain("A shipment was voided");
+  assert.deepEqual([await units(), await valuesOf("Tracking")], [["2", "0"], ["DHL-1"]]);
+
+  await open(order);
+  await prepare("Cancel", { Amount: "7", "Put the units": false, "Refund to": ["wallet"], Reason: "broken" }, "refund €7.00?");
+  await v1(`${order}/refunds/goodwill`, { amount: "1", reason: "late" });
+  await confirmInVain("Refunded: €1.00");
+  await review({});
+  await confirm();
+  const { wallet_amount, reason, lines } = (await v1(order)).refunds[1];
+  assert.deepEqual([wallet_amount, reason, lines.map((line) => line.restock)], ["7", "broken", [false, false]]);
+});
+
+test("a count outlasts sales that leave the units on hand, and repeats its body after a lost answer", async () => {
+  const item = await stock("fast");
+  await open(item);
+  await prepare("Count", { Location: ["Berlin"], Units: "7" }, "to 7 units?");
+  await sellInBerlin("fast", true);
+  const versions = [];
+  await loseAnswers(() => versions.length === 2);
+  await page.route("**/adjustments/*", async (route) => {
+    if (versions.push(route.request().postDataJSON().if_version) === 3) await sellInBerlin("fast", true);
+    await route.fallback();
+  });
+  await confirm();
+  assert.deepEqual(versions.map((version) => Math.sign(version - versions[1])), [-1, 0, 0]);
+  assert.deepEqual(await onHand(item), [10, 7]);
+});
+
+test("an item opens on a location that it uses, where Count and Receive begin, and a transfer names both locations", async () => {
+  await open(await stock("placed"));
+  assert.equal(await page.locator("#view [aria-current]").textContent(), "Amsterdam");
+  for (const [name, id] of [["Main stock", ""], ["Berlin", "Berlin"]]) {
+    await page.getByRole("link", { name }).click();
+    await shows(page, "#view [aria-current]", name);
+    for (const action of ["Count", "Receive"]) {
+      await press(page, action);
+      assert.deepEqual(await valuesOf("Location"), [id]);
+      await press(page, "Close");
+    }
+  }
+  await act("Transfer", { Units: "3" }, "Transfer 3 units of placed from Amsterdam to Berlin?");
+  await shows(page, "#view tr", /Transferred from Amsterdam to Berlin.*\+313$/);
+});
+
+test("a price in a named currency is removed, and so is the last", async () => {
+  await v1("items/mistaken", { prices: { EUR: "10", GBP: "8" } });
+  await open("items/mistaken");
+  await act("Remove price", { Currency: ["GBP"] }, "Remove the price in GBP of mistaken?");
+  assert.deepEqual((await v1("items/mistaken")).prices, { EUR: "10" });
+  await prepare("Remove price", {}, "in EUR");
+  await warns("only price");
+  await confirm();
+  assert.deepEqual((await v1("items/mistaken")).prices, {});
+  await loaded();
+  assert.equal(await page.getByRole("button", { name: "Remove price" }).count(), 0);
+});
+
+test("postage is suggested only while all units are cancelled, unless the user has chosen it", async () => {
+  const { order } = await sell("mug");
+  const postageFor = async (mugs) => {
+    await controlOf("Units of mug").fill(mugs);
+    return controlOf("Units of postage").inputValue();
+  };
+  await open(order);
+  await press(page, "Cancel");
+  assert.deepEqual([await postageFor("1"), await postageFor("6")], ["0", "1"]);
+  await review({});
+  await v1(`${order}/refunds/goodwill`, { amount: "1", reason: "late" });
+  await confirmInVain("Refunded: €1.00");
+  assert.equal(await postageFor("1"), "0");
+  await review({});
+  await shows(page, "#dialog-title", "Cancel 1 unit and refund €11.68?");
+  await confirm();
+
+  await press(page, "Cancel");
+  await controlOf("Units of postage").fill("0");
+  assert.deepEqual([await postageFor("1"), await postageFor("5")], ["0", "0"]);
+});
+
+test("without a currency, units are refunded with their share of the discounted total", async () => {
+  const lines = [{ sku: "share", quantity: 3, unit_price: "10" }];
+  const { order } = await sell("share", { currency: null, lines, discount: "20", ship: false });
+  await open(order);
+  for (const amount of ["3.33", "3.33", "3.34"]) await act("Refund", { Units: "1" }, `Refund ${amount}?`);
+  assert.equal((await v1(order)).refunded, "10");
+});
+
+test("a refund's line shows its tax, and whether its units went back on sale", async () => {
+  const { order } = await sell("back", { ship: false });
+  const refund = (id, restock) => v1(`${order}/refunds/${id}`, { lines: [{ line: 0, quantity: 1, restock }], reason: id });
+  await refund("whole", true);
+  await refund("broken", false);
+  await open(order);
+  await shows(page, ".history li", /The units went back on sale.*Includes €1.83 of tax.*whole/);
+  await shows(page, ".history li", /The units did not go back on sale.*broken/);
+});
+
+test("a text that is too long is refused before Confirm, by its bytes", async () => {
+  const { customer } = await sell("wordy");
+  await open(customer);
+  await prepare("Adjust wallet", { Amount: "5", Reason: "ü".repeat(130) }, "Adjust the wallet");
+  assert.equal(await controlOf("Reason").evaluate((input) => input.validationMessage), "This text is too long. Shorten it by 2 characters.");
+  await review({ Reason: "ü".repeat(128) });
+  await confirm();
+});
+
+test("refusals are worded for staff", async () => {
+  const { order, item, customer } = await sell("refused");
+  const track = () => v1(`${order}/shipments/returned/reference`, { reference: "DHL-1" });
+  await v1(`${order}/shipments/returned`, { lines: [{ line: 0, quantity: 1 }] });
+  await v1(`${order}/refunds/back`, { lines: [{ line: 0, quantity: 1 }], reason: "too small" });
+  for (const [path, action, fields, text, meanwhile] of [
+    [order, "Add tracking number", { Tracking: "DHL-2" }, "entered already, by a colleague", track],
+    [order, "Void shipment", { Reason: "a mistake" }, "Units of this shipment were returned"],
+    [item, "Transfer", { Units: "14" }, "no longer has so many units", () => v1(`${item}/adjustments/lost`, { delta: -1, reason: "lost" })],
+    [item, "Receive", { Units: String(Number.MAX_SAFE_INTEGER) }, "larger than kassa can count"],
+    [item, "Change price", { Currency: ["other"], "Three-letter": "ABC", "New price": "1" }, "no such currency"],
+    [customer, "Adjust wallet", { Currency: ["other"], "Three-letter": "ABC", Amount: "1", Reason: "gift" }, "no such currency"],
+  ]) {
+    await open(path);
+    await prepare(action, fields, "?");
+    await meanwhile?.();
+    await press(page, "Confirm");
+    assert.match(await page.locator("dialog .bad").textContent(), new RegExp(`^Nothing was recorded.*${text}`));
+  }
+});

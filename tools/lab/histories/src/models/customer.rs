@@ -5,7 +5,7 @@ use super::order::Placed;
 use super::{Seen, User};
 use crate::shop::{Record, Shop};
 use crate::v1::effects::Effect;
-use crate::v1::{is_of_stock, order_of, wallet_currency};
+use crate::v1::{amount_needed, is_of_stock, order_of, wallet_currency};
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::Account;
 use kassa_contract::money::Money;
@@ -124,6 +124,9 @@ impl User {
             (Some(V1Answer::Account(account)), _) => self.is_shown_by(account),
             (Some(_), _) => true,
             (None, Some(placed)) => match (placed.refusal(op), op) {
+                (_, V1Op::Refund(_, asked)) if record.declined() == Some(&amount_needed()) => {
+                    placed.needs_amount(asked)
+                }
                 (Some(expected), _) => is_told(&expected, record),
                 // The model has no clock, and by a wrong clock any later end may be more than a week away.
                 (None, V1Op::Extend(_, until)) => {

@@ -328,6 +328,17 @@ impl Placed {
             && comparable(&self.order) == comparable(shown)
     }
 
+    /// Whether a pod may refuse this refund, because its default amount could pay too much. The simulator has no such check.
+    pub(super) fn needs_amount(&self, asked: &RefundRequest) -> bool {
+        let Order { currency, discount, refunds, lines, .. } = &self.order;
+        let is_doubtful = currency.is_none() && *discount > Money::ZERO
+            || refunds.iter().any(|it| it.settled && it.lines.is_empty() && it.voided.is_none());
+        let refunded: u64 = self.lines.iter().map(|it| it.refunded).sum();
+        let asked_units: u64 = self.refunded_lines(asked).iter().map(|(_, it)| it.quantity).sum();
+        let leaves_units = refunded + asked_units < lines.iter().map(|it| it.quantity).sum();
+        asked.amount.is_none() && is_doubtful && leaves_units
+    }
+
     /// Why this order refuses an operation, if it does.
     pub(super) fn refusal(&self, op: &V1Op) -> Option<Declined> {
         let order = &self.order;

@@ -214,3 +214,9 @@ pub fn refused(record: &Record, id: &ItemId) -> Option<u64> {
         Recount::To(count) => Some(count),
     }
 }
+
+/// Stands for the API's `amount_needed`, which no shard gives.
+#[must_use]
+pub fn amount_needed() -> Declined {
+    Declined::BadAmount { pointer: "/amount".into(), why: "amount_needed".into() }
+}

@@ -22,7 +22,7 @@ Example:
 
 A void counts on its own day: subtract it from the refunds or the shipments.
 A day that has not ended, or that began before the oldest entries of the ledger, is marked as incomplete.
-So is a day with a sum above 1.7e20.
+So is a day with a sum above 1.7e20. If a trim has taken entries of the day, the exit code is 1.
 A backup is restored into TMPDIR, which needs room for one copy of the data.
 With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct ReportArgs {
@@ -97,7 +97,7 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
             .collect::<Vec<_>>()
             .join("\n")
     });
-    Ok(Exit::Done)
+    Ok(if trimmed > times.start { Exit::Wrong } else { Exit::Done })
 }
 
 fn as_json(

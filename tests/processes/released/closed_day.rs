@@ -115,7 +115,10 @@ impl Cluster<'_> {
     fn output(&self, arguments: &[&str]) -> String {
         let (code, text) =
             printed(kassa().args(arguments).args(["--data", "data"]).current_dir(self.directory));
-        assert_eq!(code, Some(0), "{arguments:?}: {text}");
+        // A trim has taken the first entries of the closed day. Shipments are never trimmed.
+        let is_trimmed =
+            arguments.iter().any(|it| it.starts_with(CLOSED.date)) && !arguments.contains(&"shipments");
+        assert_eq!(code, Some(is_trimmed.into()), "{arguments:?}: {text}");
         text
     }
 

@@ -114,7 +114,7 @@ fn a_backup_gives_the_exports_and_the_report_from_before_a_trim() {
         (1, &["export", "orders", "--from", &between][..]),
         (1, &["export", "entries", "--from", &between]),
         (0, &["export", "entries"]),
-        (0, &["report", "--day", &between[..10]]),
+        (1, &["report", "--day", &between[..10]]),
         (3, &["export", "items", "--to", &between]),
     ] {
         let told = expect(code, &mut shop.operate(arguments));

@@ -1,7 +1,7 @@
 //! Receives request bodies. Those that a route looks at are kept, within a memory budget for the whole pod. All others are discarded.
 
 use super::problem::{Code, Problem};
-use super::{BODY_BYTES_MAX, BODY_READ_AWAY_BYTES_MAX, V1_BODY_BYTES_MAX, outcome, stray_quantity};
+use super::{BODY_BYTES_MAX, BODY_READ_AWAY_BYTES_MAX, V1_BODY_BYTES_MAX, outcome};
 use axum::body::HttpBody;
 use bytes::{Buf, BufMut};
 use http_body_util::BodyExt;
@@ -33,12 +33,6 @@ impl Received {
         self.bytes.put(data);
         Some(Self { share: Some(share), ..self })
     }
-}
-
-/// Whether the route at `path` looks at a request's body.
-#[must_use]
-pub fn is_needed(path: &str) -> bool {
-    path.starts_with("/v1/") || stray_quantity::is_edit(path)
 }
 
 /// Reads a body to its end. `budget` has one permit per byte. Without a budget, the body is discarded.

@@ -16,6 +16,7 @@ use super::problem::Problem;
 use super::request_metrics;
 use super::shop::Shop;
 use super::stray_quantity;
+use super::test_data;
 use super::v1::{self, lists};
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, Request, State};
@@ -238,6 +239,13 @@ impl Contract {
                 parse(&args)
             });
             drop(request);
+            let op = match op {
+                // The box keeps this future small for all other operations.
+                Ok(op) if op.is_load() && caller.is_ok() => {
+                    Box::pin(test_data::check_batch(&shop)).await.map(|()| op)
+                }
+                op => op,
+            };
             let answer = match (caller, op) {
                 (Ok((actor, key)), Ok(op)) => {
                     shop.ask(actor.iter().fold(op, Op::with_actor), key).await.into_response()

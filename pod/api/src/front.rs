@@ -8,7 +8,7 @@ use super::request_metrics::Rejected;
 use super::server::Service;
 use super::shop::Shop;
 use super::trace_sampler::RequestStart;
-use super::{body, browsers, health, key, outcome, request};
+use super::{body, browsers, health, key, outcome, request, stray_quantity};
 use axum::Router;
 use axum::body::{Body, HttpBody};
 use axum::extract::State;
@@ -109,7 +109,8 @@ impl Front {
         if !body.is_end_stream() && checked.is_ok() {
             // Request bodies share a fixed budget of memory. Only authorized requests may use the budget, and only for a body
             // that is needed. All other bodies are read and discarded.
-            let budget = Some(&self.shop.bodies).filter(|_| is_known && body::is_needed(head.uri.path()));
+            let is_needed = head.uri.path().starts_with("/v1/") || stray_quantity::is_edit(head.uri.path());
+            let budget = Some(&self.shop.bodies).filter(|_| is_known && is_needed);
             // Boxing keeps the future of `answer` small, and so cheap to move. Requests without a body do not pay for the box.
             let received = Box::pin(body::receive(&head, body, budget)).await;
             checked = received.map(|received| _ = head.extensions.insert(Arc::new(received)));

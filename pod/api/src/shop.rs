@@ -9,8 +9,7 @@ use super::problem::{Code, Problem};
 use super::request_metrics::{CHECKOUT, OTHER, Rejected, RequestMetrics};
 use super::search_limit::SearchLimit;
 use super::trace_sampler::TraceSampler;
-use super::v1::lists::{Read, Taken};
-use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome, test_data};
+use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use kassa_contract::request::{Answer, Op, OrderId, Outcome, Refusal, Request};
@@ -58,7 +57,7 @@ pub struct Shop {
     /// The memory budget for request bodies, with one permit per byte.
     pub(super) bodies: Arc<Semaphore>,
     metrics: RequestMetrics,
-    allows_test_data: bool,
+    pub(super) allows_test_data: bool,
 }
 
 impl Shop {
@@ -113,11 +112,6 @@ impl Shop {
     /// Runs one operation. This future is dropped if the client disconnects. That is safe, because the operation is handed over
     /// in one step: it either never starts, or finishes without the client.
     pub(super) async fn ask(&self, op: Op, Key(key, id): Key) -> Result<Response, Problem> {
-        if op.is_load() && !self.allows_test_data {
-            // The box keeps this future small for all other operations.
-            let checked = Box::pin(self.readers.serve(|| test_data::check_batch(&self.handle))).await;
-            checked.ok_or_else(outcome::overloaded)??;
-        }
         let wait = if op.is_load() { BATCH_WAIT } else { REQUEST_WAIT };
         let is_read = op.is_read();
         let served = self.limit.serve(|| self.handle.ask_for_reply(Request { op, key, id }, wait)).await;
@@ -172,18 +166,7 @@ impl Shop {
         served.unwrap_or_else(|| Err(outcome::overloaded()))
     }
 
-    /// Runs a read of `/v1` for the operators' port. It does not queue behind the shops' reads, and shares only their memory.
-    ///
-    /// # Errors
-    /// If the read fails, or the pod has no memory for another page.
-    pub async fn read_for_operator(&self, read: Read, taken: Taken) -> Result<Response, Problem> {
-        match read.cost(&taken) {
-            Cost::Lookup { .. } => read.answer(&self.handle, taken).await,
-            Cost::Page | Cost::Search => self.within_page_budget(read.answer(&self.handle, taken)).await,
-        }
-    }
-
-    async fn within_page_budget(
+    pub(crate) async fn within_page_budget(
         &self,
         page: impl Future<Output = Result<Response, Problem>>,
     ) -> Result<Response, Problem> {

@@ -3,9 +3,10 @@
 //! A batch gives stock or money to every id from 0 up, including those that the shop will use later. The check reads before the
 //! batch is logged, so it is no replicated rule, and it misses an account that is created in between.
 
-use super::REQUEST_WAIT;
 use super::problem::{Code, Problem};
+use super::shop::Shop;
 use super::v1::Pod;
+use super::{REQUEST_WAIT, outcome};
 use kassa_books::Cluster;
 use kassa_contract::ledger::{Account, LedgerAnswer, LedgerOp};
 use kassa_contract::request::batch_index;
@@ -23,7 +24,14 @@ const BEFORE_DIGITS: &str = "/";
 ///
 /// # Errors
 /// If no batch exists yet and an account has an id that a batch could cover, or if a shard does not answer.
-pub async fn check_batch(handle: &Handle) -> Result<(), Problem> {
+pub async fn check_batch(shop: &Shop) -> Result<(), Problem> {
+    if shop.allows_test_data {
+        return Ok(());
+    }
+    shop.readers.serve(|| look_for_shop(&shop.handle)).await.ok_or_else(outcome::overloaded)?
+}
+
+async fn look_for_shop(handle: &Handle) -> Result<(), Problem> {
     let pod = match Pod::new(handle, REQUEST_WAIT) {
         // Without `/v1`, only batches make numbered accounts.
         Err(Problem { code: Code::NotSupported | Code::UpgradeNeeded, .. }) => return Ok(()),

@@ -1,7 +1,7 @@
 //! `kassa up` forms a cluster only once in a data directory, so disks that are not mounted never become an empty shop.
 
 use super::kept_shop::{balance, give_credit, up, up_command};
-use kassa_testkit::{Process, Up, ask, eventually, heavy_turn, kill, ports_of_up, read, scratch};
+use kassa_testkit::{Process, Up, ask, eventually, heavy_turn, kassa, kill, ports_of_up, read, run, scratch};
 use rustix::process::Signal;
 use std::fs;
 use std::ops::Range;
@@ -105,7 +105,10 @@ fn one_lost_disk_is_replaced() {
     eventually("the other pods sell", || {
         ask(port + 1, "GET", "/v1/customers/anna").is_some_and(|it| it.0 == 200)
     });
-    shop.operate(&["replace", "--pod=0"]);
+    // Pod 0 may have heard from only one of the others so far.
+    eventually("the disk is replaced", || {
+        run(kassa().args(["replace", "--pod=0", "--data"]).arg(&shop.data)).code == Some(0)
+    });
     shop.process.wait_line("kassa is ready");
     assert_eq!(balance(port, "anna"), "100");
     assert_eq!(shop.process.lines_with("--fresh"), 0);

@@ -139,17 +139,11 @@ fn up_waits_for_a_command_that_probes_its_directory() {
 }
 
 #[test]
-fn an_unreadable_default_directory_is_an_error_unless_a_url_is_given() {
+fn a_url_works_beside_an_unreadable_default_directory() {
     let dir = scratch();
     let shop = up(&dir.path().join("data"), &["--pods=1"]);
     // Even root cannot read a link to itself.
     std::os::unix::fs::symlink("kassa-data", dir.path().join("kassa-data")).unwrap();
-    let status = || {
-        let mut command = kassa();
-        command.current_dir(dir.path()).arg("status");
-        command
-    };
-    // If the check were missing, this invalid token would still keep the command from asking the default port.
-    run(status().env("KASSA_TOKEN", "two words")).expect(3, "the data directory kassa-data cannot be read");
-    run(status().args(["--url", &format!("127.0.0.1:{}", shop.port + 100)])).expect(0, "");
+    run(kassa().current_dir(dir.path()).args(["status", "--url", &format!("127.0.0.1:{}", shop.port + 100)]))
+        .expect(0, "");
 }

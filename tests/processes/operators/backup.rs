@@ -290,15 +290,20 @@ fn a_file_that_is_missing_shortened_or_changed_is_named_and_nothing_is_restored(
     let mut all = files(Path::new(&shop.path("backup")));
     all.retain(|file| !file.ends_with("kassa-backup.lock"));
     assert!(all.len() >= 7, "{all:?}");
+    let mut unneeded = Vec::new();
     for file in all {
         let (whole, name) = (fs::read(&file).unwrap(), file.file_name().unwrap().to_str().unwrap());
         let mut changed = whole.clone();
         changed[whole.len() / 2] ^= 1;
         for damaged in [None, Some(&whole[..whole.len() - 1]), Some(&changed)] {
             damaged.map_or_else(|| fs::remove_file(&file), |bytes| fs::write(&file, bytes)).unwrap();
-            for (code, mut command) in [(1, shop.audit_backup()), (3, shop.restore("new", &[]))] {
-                let told = expect(code, &mut command);
-                assert!(told.contains(name), "{name}: {told}");
+            run(&mut shop.audit_backup()).expect(1, name);
+            let restored = run(&mut shop.restore("new", &[]));
+            if restored.code == Some(0) {
+                unneeded.push(name.to_owned());
+                fs::remove_dir_all(shop.path("new")).unwrap();
+            } else {
+                restored.expect(3, name);
             }
             assert!(
                 !Path::new(&shop.path("new")).exists()
@@ -307,6 +312,8 @@ fn a_file_that_is_missing_shortened_or_changed_is_named_and_nothing_is_restored(
         }
         fs::write(&file, whole).unwrap();
     }
+    unneeded.dedup();
+    assert_eq!(unneeded.len(), 1, "a restore skips only the older copy of the carts: {unneeded:?}");
     assert_eq!(shop.backed_up(), 1);
 }
 
@@ -423,7 +430,7 @@ fn a_trim_drops_only_what_the_backup_has() {
     );
     assert_eq!(shop.get("events?from=start")["truncated"], true);
     assert_eq!(ask(shop.plan.http(0), "GET", &format!("/v1/events?cursor={cursor}")).unwrap().0, 410);
-    assert!(expect(0, &mut shop.operate(&["report"])).contains("incomplete: the ledger is trimmed up to"));
+    assert!(expect(1, &mut shop.operate(&["report"])).contains("incomplete: the ledger is trimmed up to"));
     assert_eq!(shop.export(), before);
 
     shop.send("POST customers/ann/orders/held/capture", &json!({}));

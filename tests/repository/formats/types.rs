@@ -264,6 +264,9 @@ pub const UNLISTED: &[&str] = &[
     "kassa::cli::replace::NewDisk",
     // One field of `Report`, which is listed.
     "kassa_client::operate::ReportedStatus",
+    "kassa_client::test_data::Account",
+    "kassa_client::test_data::Entry",
+    "kassa_client::test_data::Page",
     // `kassa webhooks` reads the feed as any client does, and tests/processes/operators reads its file of cursors.
     "kassa_webhooks::cursors::Position",
     "kassa_webhooks::feed::Event",

@@ -62,17 +62,21 @@ fn choose(urls: &[String], known: &[String], default: &str) -> anyhow::Result<Ve
     urls.iter().map(|url| Ok(Target::parse(url)?.with_token(token.as_ref()))).collect()
 }
 
-/// The lines of [`FILE`], unless the user has given `urls`. A directory in which no cluster runs is an error only if the user has
-/// named it.
+/// The lines of [`FILE`], unless the user has given `urls`.
 fn known(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<String>> {
     if !urls.is_empty() {
         return Ok(Vec::new());
     }
-    let dir = data.unwrap_or(Path::new(DATA_DEFAULT));
+    recorded(data.unwrap_or(Path::new(DATA_DEFAULT)), data.is_some())
+}
+
+/// A directory in which no cluster runs is an error only if the user has named it. One that cannot be read always is, since the
+/// default ports may be those of another cluster.
+fn recorded(dir: &Path, is_named: bool) -> anyhow::Result<Vec<String>> {
     let shown = kassa_terminal::shell::path(dir);
     let why = match read_if_running(dir) {
         Ok(Some(text)) => return Ok(text.lines().map(str::to_owned).collect()),
-        Ok(None) if data.is_none() => return Ok(Vec::new()),
+        Ok(None) if !is_named => return Ok(Vec::new()),
         Ok(None) => format!(
             "--data {shown}: no cluster runs there\nstart it with `kassa up --data {shown}`, or say where it is with --url"
         ),
@@ -98,6 +102,16 @@ fn read_if_running(data: &Path) -> io::Result<Option<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_default_directory_may_be_missing_but_not_unreadable() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path().join(DATA_DEFAULT);
+        assert!(recorded(&data, false).unwrap().is_empty());
+        // Even root cannot read a link to itself.
+        std::os::unix::fs::symlink(DATA_DEFAULT, &data).unwrap();
+        assert!(recorded(&data, false).unwrap_err().to_string().contains("cannot be read"));
+    }
 
     #[test]
     fn a_cluster_is_found_where_it_was_written_down() {

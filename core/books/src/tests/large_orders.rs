@@ -4,7 +4,7 @@ use super::orders::name;
 use super::*;
 use crate::pages::BYTES_MAX;
 use kassa_contract::orders::{LINES_MAX, Purchase, PurchaseLine, Terms};
-use kassa_shop::ledger::READ_BYTES_MAX;
+use kassa_shop::ledger::{Change, READ_BYTES_MAX};
 
 const PAYMENT: Shard = Shard::new(Module::Payment, 0);
 /// No entry of these tests is larger.
@@ -49,7 +49,8 @@ impl Metered {
 }
 
 fn order_times(entries: impl IntoIterator<Item = Entry>) -> impl Iterator<Item = u64> {
-    entries.into_iter().filter_map(|entry| entry.time.0.checked_sub(2_000))
+    let is_order = |entry: &Entry| entry.posting().is_some_and(|it| matches!(it.change, Change::Placed(_)));
+    entries.into_iter().filter(is_order).map(|entry| entry.time.0 - 2_000)
 }
 
 #[test]
@@ -68,7 +69,7 @@ fn pages_of_large_orders_are_short_and_those_of_small_orders_are_full() {
                 break;
             }
         }
-        assert!(seen.into_iter().eq((0..60).rev()));
+        assert_eq!(seen, Vec::from_iter((0..60).rev()));
 
         let (mut start, mut seen) = (Start::Time(LedgerTime(2_007)), Vec::new());
         loop {
@@ -81,7 +82,7 @@ fn pages_of_large_orders_are_short_and_those_of_small_orders_are_full() {
                 break;
             }
         }
-        assert!(seen.into_iter().eq(7..60));
+        assert_eq!(seen, Vec::from_iter(7..60));
     }
 }
 
@@ -115,6 +116,6 @@ fn windows_stay_small_and_skip_nothing_where_large_orders_follow_small_ones() {
         assert!(stored_bytes(&found) < BYTES_MAX);
         seen.extend(order_times(found.iter().map(|(_, stored)| Entry::decode(stored).unwrap())));
     }
-    assert!(seen.into_iter().eq(0..counts.len() as u64));
+    assert_eq!(seen, Vec::from_iter(0..counts.len() as u64));
     assert!((shop.1.take() as u64) < head.bytes * 3 / 2, "little is read twice");
 }

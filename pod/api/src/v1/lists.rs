@@ -11,7 +11,7 @@ use super::search;
 use crate::document::Document;
 use crate::level::check_level;
 use crate::problem::{Code, Problem};
-use crate::shop::Cost;
+use crate::shop::{Cost, Shop};
 use axum::Json;
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, RawQuery};
@@ -98,6 +98,17 @@ impl Read {
     /// If the request is wrong, the account is unknown, or the cluster cannot answer.
     pub fn answer(self, handle: &Handle, taken: Taken) -> BoxFuture<'_, Result<Response, Problem>> {
         Box::pin(self.read(handle, taken))
+    }
+
+    /// Like [`Self::answer`], for the operators' port. It does not queue behind the shops' reads, and shares only their memory.
+    ///
+    /// # Errors
+    /// If the read fails, or the pod has no memory for another page.
+    pub async fn answer_for_operator(self, shop: &Shop, taken: Taken) -> Result<Response, Problem> {
+        match self.cost(&taken) {
+            Cost::Lookup { .. } => self.answer(&shop.handle, taken).await,
+            Cost::Page | Cost::Search => shop.within_page_budget(self.answer(&shop.handle, taken)).await,
+        }
     }
 
     async fn read(self, handle: &Handle, (path, RawQuery(query)): Taken) -> Result<Response, Problem> {

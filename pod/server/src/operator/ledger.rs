@@ -34,7 +34,7 @@ pub fn routes(shop: &Arc<Shop>) -> Router<Handle> {
     let mut router = Router::new();
     for (path, read, _) in lists::ROUTES {
         let shop = shop.clone();
-        let answer = async move |taken| shop.read_for_operator(read, taken).await;
+        let answer = async move |taken| read.answer_for_operator(&shop, taken).await;
         router = router.route(path, get(answer));
     }
     router

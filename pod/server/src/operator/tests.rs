@@ -107,7 +107,7 @@ fn an_operator_has_a_disk_replaced() {
     };
     let done = Replacement { disk: DiskId(5), count: 1 };
     is(&replace(Outcome::Done(Answer::Replaced(done))), 200, "disk");
-    is(&replace(Outcome::Unknown), 504, "ask again");
+    is(&replace(Outcome::Unknown), 504, "repeat the command");
     is(&pod.ask("POST", "/replace/two"), 404, "pod_not_found");
 }
 

@@ -57,7 +57,7 @@ fn keep_drops_old_scans_and_trimmed_entries_only_when_told_to() {
     let oldest = shop.backup_files("tail").remove(0);
     let follower = shop.follow_with(&DROP);
     follower.wait_line("the trimmed entries before");
-    assert!(expect(0, shop.backup(&DROP).arg("--dry-run")).contains("would drop nothing"));
+    assert!(!expect(0, shop.backup(&DROP).arg("--dry-run")).contains("trimmed entries"));
     eventually("the follower deletes the entries", || !oldest.exists());
     assert_eq!(follower.terminate().0, Some(0));
     assert_eq!(shop.backed_up(), 1);
@@ -106,8 +106,10 @@ fn keep_can_be_killed_at_any_step_and_the_next_run_finishes() {
     shop.back_up_and_trim();
     let copy = |from, to| expect(0, Command::new("cp").args(["-a", &shop.path(from), &shop.path(to)]));
     copy("backup", "original");
+    let mut dropped = shop.backup_files("");
     expect(0, &mut shop.backup(&DROP));
-    let kept = shop.backup_files("");
+    dropped.retain(|file| !file.exists());
+    assert!(dropped.len() > 3, "{dropped:?}");
     for site in ["backup.before-manifest", "backup.after-manifest", "backup.file-deleted"] {
         for passes in 1.. {
             fs::remove_dir_all(shop.path("backup")).unwrap();
@@ -119,7 +121,7 @@ fn keep_can_be_killed_at_any_step_and_the_next_run_finishes() {
             }
             assert!(shop.backed_up() >= 1);
             expect(0, &mut shop.backup(&DROP));
-            assert_eq!(shop.backup_files(""), kept, "{site}:{passes}");
+            assert_eq!(dropped.iter().find(|file| file.exists()), None, "{site}:{passes}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::target::{Location, Use};
 use indicatif::HumanBytes;
-use kassa_books::backup::format::Manifest;
+use kassa_books::backup::format::{History, Manifest};
 use kassa_books::backup::inventory::Damage;
 use kassa_books::backup::reader;
 use kassa_books::backup::retention::{Dropped, Keep, Policy};
@@ -55,11 +55,14 @@ pub(super) fn whole_times(manifest: &Manifest, damage: &[Damage]) -> String {
 /// Describes what retention removes from the backup. The text completes the message "--keep has dropped" or
 /// "--keep would drop".
 pub(super) fn describe(Dropped { before, after, files, bytes, .. }: &Dropped, policy: Policy) -> String {
-    let scans =
-        |of: &Manifest| of.histories.iter().map(|it| it.scans.len() + it.cart_scans.len()).sum::<usize>();
+    let dropped = |count: fn(&History) -> usize| {
+        let [before, after] = [before, after].map(|it| it.histories.iter().map(count).sum::<usize>());
+        before - after
+    };
     let counts = [
-        (before.histories.len() - after.histories.len(), "earlier ranges of times"),
-        (scans(before) - scans(after), "scans"),
+        (dropped(|_| 1), "earlier ranges of times"),
+        (dropped(|it| it.cart_scans.len()), "copies of the carts"),
+        (dropped(|it| it.scans.len()), "scans"),
     ];
     let mut kinds: Vec<_> =
         counts.iter().filter(|it| it.0 > 0).map(|(count, kind)| format!("{count} {kind}")).collect();

@@ -105,7 +105,7 @@ fn mismatch() -> Outcome {
     refused(Declined::VersionMismatch(2))
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refund_is_checked_again_under_the_same_key_if_the_order_has_changed() {
     let outcomes = vec![order(0, &[]), mismatch(), order(0, &[goodwill()]), order(0, &[goodwill(), mine()])];
     let run = refund(Level::HIGHEST, None, outcomes).await;
@@ -117,7 +117,7 @@ async fn a_refund_is_checked_again_under_the_same_key_if_the_order_has_changed()
     assert_eq!(of_low_level.refunds()[0].0.key, first.key, "the key is that of the client's request");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_chargeback_between_the_read_and_the_write_is_noticed() {
     let refusal = Outcome::Refused(bad_amount("/reference", ""));
     let run =
@@ -127,13 +127,13 @@ async fn a_chargeback_between_the_read_and_the_write_is_noticed() {
     assert!(run.refunds()[1].1.reference.is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_order_that_is_placed_after_the_read_is_checked_too() {
     let outcomes = vec![refused(Declined::OrderNotFound), mismatch(), order(0, &[]), order(0, &[mine()])];
     assert_eq!(refund(Level::HIGHEST, None, outcomes).await.versions(), [Some(0), Some(1)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_clients_own_version_is_tried_once_and_only_if_it_was_checked() {
     for (own, sent) in [(1, 1), (2, 0)] {
         let run = refund(Level::HIGHEST, Some(own), vec![order(0, &[]), mismatch()]).await;
@@ -141,7 +141,7 @@ async fn the_clients_own_version_is_tried_once_and_only_if_it_was_checked() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_copy_that_is_recorded_after_the_read_makes_the_request_a_repeat() {
     let recorded = || order(10, &[mine()]);
     let outcomes = vec![order(10, &[]), refused(Declined::IdReused), recorded(), recorded()];
@@ -149,14 +149,14 @@ async fn a_copy_that_is_recorded_after_the_read_makes_the_request_a_repeat() {
     assert_eq!((&*run.code, run.refunds()[1].1.fingerprint()), ("done", mine().request));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_repeat_outlasts_the_mismatch_that_the_leader_remembers_of_an_earlier_attempt() {
     let recorded = || order(0, &[goodwill(), mine()]);
     let run = refund(Level::HIGHEST, None, vec![recorded(), mismatch(), recorded(), recorded()]).await;
     assert_eq!(run.code, "done");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn below_level_4_the_read_alone_decides() {
     let run = refund(Level::COMMERCE, None, vec![order(0, &[]), order(0, &[mine()])]).await;
     assert_eq!((run.versions(), &*run.code), (vec![None], "done"));

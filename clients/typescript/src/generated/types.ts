@@ -8,6 +8,7 @@ export type KnownCode =
   | "adjustment_not_found"
   | "already_returned"
   | "already_shipped"
+  | "amount_needed"
   | "bad_amount"
   | "bad_body"
   | "bad_cursor"
@@ -239,7 +240,10 @@ export type Item = {
   version: number;
 };
 
-/** One item in a bulk request. Its new settings and its stock adjustment take effect together, or not at all. */
+/**
+ * One item in a bulk request. Its new settings and its stock adjustment take effect together, or not at all.
+ * `for_sale` or an adjustment without a price, a name or a location creates no item, unless `if_version` is 0.
+ */
 export type ItemRow = {
   sku: string;
   adjustment?: StockAdjustmentWithId | null;
@@ -262,7 +266,7 @@ export type ItemRow = {
 
 /**
  * An item's new settings. Send at least one of `price`, `prices`, `for_sale`, `locations` and `name`. The others
- * stay as they are.
+ * stay as they are. `for_sale` without a price, a name or a location creates no item, unless `if_version` is 0.
  */
 export type ItemSettings = {
   /** `false` refuses new purchases and checkouts, while holds and shipments go on. A new item is for sale. */
@@ -370,8 +374,9 @@ export type NewRefund = {
   /** Why, for people. */
   reason: string;
   /**
-   * The money to refund. The default is the units' part of their lines' totals, or their price if the order has no
-   * currency. The default is at most the part of the order's total that is not yet refunded.
+   * The money to refund. The default is the units' part of their lines' totals, and at most the unrefunded part of
+   * the order's total. Unless all remaining units are refunded, there is no default (`amount_needed`) if the order
+   * has a discount and no currency, or has a settled refund without lines that is not voided.
    */
   amount?: Decimal | null;
   /** The request is refused unless the order's current `version` equals this number. A repeat ignores this field. */

@@ -216,9 +216,10 @@ class Operations(Transport):
 
         Args:
             reason: Why, for people.
-            amount: The money to refund. The default is the units' part of their lines' totals, or their price if
-                the order has no currency. The default is at most the part of the order's total that is not yet
-                refunded.
+            amount: The money to refund. The default is the units' part of their lines' totals, and at most the
+                unrefunded part of the order's total. Unless all remaining units are refunded, there is no default
+                (`amount_needed`) if the order has a discount and no currency, or has a settled refund without lines
+                that is not voided.
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
@@ -641,9 +642,10 @@ class Operations(Transport):
 
         Args:
             reason: Why, for people.
-            amount: The money to refund. The default is the units' part of their lines' totals, or their price if
-                the order has no currency. The default is at most the part of the order's total that is not yet
-                refunded.
+            amount: The money to refund. The default is the units' part of their lines' totals, and at most the
+                unrefunded part of the order's total. Unless all remaining units are refunded, there is no default
+                (`amount_needed`) if the order has a discount and no currency, or has a settled refund without lines
+                that is not voided.
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
@@ -998,9 +1000,10 @@ class AsyncOperations(AsyncTransport):
 
         Args:
             reason: Why, for people.
-            amount: The money to refund. The default is the units' part of their lines' totals, or their price if
-                the order has no currency. The default is at most the part of the order's total that is not yet
-                refunded.
+            amount: The money to refund. The default is the units' part of their lines' totals, and at most the
+                unrefunded part of the order's total. Unless all remaining units are refunded, there is no default
+                (`amount_needed`) if the order has a discount and no currency, or has a settled refund without lines
+                that is not voided.
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
@@ -1425,9 +1428,10 @@ class AsyncOperations(AsyncTransport):
 
         Args:
             reason: Why, for people.
-            amount: The money to refund. The default is the units' part of their lines' totals, or their price if
-                the order has no currency. The default is at most the part of the order's total that is not yet
-                refunded.
+            amount: The money to refund. The default is the units' part of their lines' totals, and at most the
+                unrefunded part of the order's total. Unless all remaining units are refunded, there is no default
+                (`amount_needed`) if the order has a discount and no currency, or has a settled refund without lines
+                that is not voided.
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.

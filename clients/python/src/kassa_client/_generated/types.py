@@ -187,7 +187,8 @@ class Item:
 
 
 class ItemRow(TypedDict):
-    """One item in a bulk request. Its new settings and its stock adjustment take effect together, or not at all."""
+    """One item in a bulk request. Its new settings and its stock adjustment take effect together, or not at all.
+    `for_sale` or an adjustment without a price, a name or a location creates no item, unless `if_version` is 0."""
 
     sku: str
     adjustment: NotRequired[StockAdjustmentWithId | None]

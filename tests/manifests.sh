@@ -105,6 +105,12 @@ wrong=$(RUNNING=5 KUBECTL=$work/kubectl k8s/apply.sh "$work/monitored" | as_json
 [ -z "$wrong" ] || fail "components/webhooks lacks: $wrong"
 echo 'updates keep the size, the Secrets and the immutable fields; removal spares the namespace'
 
+for overlay in k8s/overlays/*; do
+  kubectl kustomize "$overlay" | as_json | jq --raw-output --arg name "${overlay##*/}" '.[] | select(.metadata.labels["kassa-drills"]) | "\($name):\(.kind)"'
+done >"$work/marked"
+[ "$(cat "$work/marked")" = minikube:StatefulSet ] || fail "the label that allows drills is on: $(cat "$work/marked")"
+tests/manifests/drills.sh "$work/drills"
+
 kubectl kustomize "$work/monitored" | as_json >"$work/objects.json"
 tests/manifests/restore.sh "$work/objects.json" "$work/restore"
 jq --raw-output '.[] | "---", tojson' "$work/restore/created.json" >"$work/jobs.yaml"

@@ -2,8 +2,9 @@
 # From nothing to the first checkout: apply.sh [OVERLAY]. It may take 20 s where all images are on the nodes.
 . "$(dirname "$0")/lib.sh"
 overlay=${1:-$(dirname "$0")/../overlays/minikube}
-! kube get statefulset kassa >/dev/null 2>&1 ||
-  fail 'there is a cluster already. "Clean up" in k8s/README.md removes it, with its data'
+# Claims that were spared may hold a real shop, which the overlay would mark as a test cluster.
+existing=$(kube get statefulsets,persistentvolumeclaims --selector app.kubernetes.io/name=kassa --output name)
+[ -z "$existing" ] || fail 'there is a cluster already. "Clean up" in k8s/README.md removes it, with its data'
 
 now_ms() { date +%s%3N; }
 

@@ -16,6 +16,11 @@ fail() { echo "FAILED: $*" >&2; exit 1; }
 
 command -v curl >/dev/null || fail 'the drills need curl; install it'
 
+# This comes before the first change, and before the traps, which delete objects too.
+real_shop=$(kube get statefulsets --field-selector metadata.name=kassa --selector 'kassa-drills!=allowed' --output name)
+[ -z "$real_shop" ] || fail "drills overwrite data and delete volumes, and this cluster may be a real shop. Choose another with KUBECTL, or mark it as a test cluster:
+  ${KUBECTL[*]} label --namespace kassa statefulset kassa kassa-drills=allowed"
+
 work=$(mktemp -d)
 # Each start of kubectl takes processor time from the pods of a small node. So frequent questions go through one proxy.
 "${KUBECTL[@]}" proxy --unix-socket "$work/api" >/dev/null 2>&1 &

@@ -1,4 +1,4 @@
-# One node, little memory, certificates made in the cluster, and no tokens.
+# A test cluster: one node, little memory, certificates made in the cluster, and no tokens. Its label lets the drills run.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: kassa
@@ -19,6 +19,7 @@ configMapGenerator:
 patches:
   - target: {kind: StatefulSet, name: kassa}
     patch: |
+      - {op: add, path: /metadata/labels/kassa-drills, value: allowed}
       - {op: replace, path: /spec/template/spec/containers/0/resources, value: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 256Mi}}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: KASSA_API_OPEN, value: "true"}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: KASSA_CLUSTER_LEADERS, value: gathered}}

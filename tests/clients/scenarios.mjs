@@ -40,6 +40,15 @@ const LOST_WRITES = {
 };
 
 export const SCENARIOS = {
+  async "a refund that needs an amount is refused at once, and its id stays free"({ id, through }) {
+    const { kassa, requests } = await through([]);
+    await kassa.place_order(id, "a", { lines: [{ ...fee(id), quantity: 2 }], discount: "1", payment: "external" });
+    const refund = { lines: [{ line: 0, quantity: 1 }], reason: "test" };
+    assert.equal((await failureOf(kassa.refund_order(id, "a", "r", refund))).code, "amount_needed");
+    assert.equal(requests.length, 2);
+    assert.equal((await kassa.refund_order(id, "a", "r", { ...refund, amount: "0.5" })).refunded, "0.5");
+  },
+
   async "every operation gives all of kassa's answer"({ id, url, through }) {
     let sent;
     const { kassa } = await through(Array(1000).fill(edit((body) => (sent = body))));

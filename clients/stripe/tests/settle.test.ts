@@ -164,6 +164,40 @@ describe("a payment", () => {
     assert.deepEqual([await settle(payment), (await kassa.getItem(sku)).available], [[], 2]);
   });
 
+  /** Staff have recorded a settled refund of €4 without lines. */
+  async function expiredAfterSettledRefund(isShipped: boolean) {
+    const sale = await hold();
+    const { order, payment } = sale;
+    await capture(order, payment);
+    if (isShipped) await kassa.shipOrderByRef(order.ref, "parcel", { lines: ONE_UNIT.lines });
+    await refund(order, "by-hand", { settled: true, amount: "4" });
+    await stripe.paymentIntents.cancel(payment);
+    const unitsAndBalance = async () => [(await kassa.getItem(sale.sku)).available, await balanceOf(sale.customer)];
+    return { ...sale, unitsAndBalance };
+  }
+
+  test("that expires after a parcel and a settled refund is left to staff, who cancel with an amount", async () => {
+    const { order, payment, unitsAndBalance } = await expiredAfterSettledRefund(true);
+    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["card_not_charged 8"], [0, "3"]]);
+    assert.match(await textOf(payment), /units are not cancelled.*Do not ship/);
+    await refund(order, "rest", { unshipped: true, amount: "1" });
+    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["card_not_charged 7"], [1, "3"]]);
+    assert.match(await textOf(payment), /Collect the amount/);
+  });
+
+  test("that expires after a parcel and a settled refund is cancelled once that refund is voided", async () => {
+    const { order, payment, unitsAndBalance } = await expiredAfterSettledRefund(true);
+    await settle(payment);
+    await voidRefund(order, "by-hand");
+    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["card_not_charged 3"], [1, "3"]]);
+  });
+
+  test("that expires after a settled refund is cancelled if nothing has shipped", async () => {
+    const { payment, unitsAndBalance } = await expiredAfterSettledRefund(false);
+    await settle(payment);
+    assert.deepEqual(await unitsAndBalance(), [2, "5"]);
+  });
+
   test("and its refund are in Stripe's unit for the order's currency", async () => {
     for (const [currency, factor] of Object.entries({
       JPY: 1,

@@ -7,7 +7,7 @@ import { type Books, isAutomatic, sum } from "./books.js";
 import { type Matter, matterIn } from "./matters.js";
 import { withdrawalsOf } from "./withdrawals.js";
 
-/** kassa's default would pay the units again, and a plain 0 would keep what the withdrawal has not covered. */
+/** The units' whole value would pay them again, and a plain 0 would keep what the withdrawal has not covered. */
 export const REST_OF_VALUE =
   'an "amount" of their value less what this money has paid for them ("0" if it covers them)';
 

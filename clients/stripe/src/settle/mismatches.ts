@@ -35,7 +35,7 @@ export function* mismatchMatters(books: Books): Generator<Matter> {
         "Until the order has all that the card got, no further refund of it is paid. " +
         `Void any refund that misstates or repeats this money. Then record what the card got ${AS_SETTLED}, ` +
         `under the reference ${refunds.join(" or ")}. ` +
-        `If it was for units, cancel or return those with ${REST_OF_VALUE}: the default pays again.`,
+        `If it was for units, cancel or return those with ${REST_OF_VALUE}.`,
     });
   }
   for (const { id, settled_amount } of books.order.refunds.filter((record) => books.isUnexplained(record))) {

@@ -6,6 +6,7 @@ import { fromStripeAmount, toStripeAmount } from "../currencies.js";
 import { quote } from "../text.js";
 import { sum } from "./books.js";
 import { figuresOfPayment } from "./figures.js";
+import { REST_OF_VALUE } from "./goods.js";
 import { type Finding, type Matter, matterOfOrder } from "./matters.js";
 
 /** The id of the refund that undoes a sale whose card could not be captured. After a shipment's void, a number follows. */
@@ -64,9 +65,25 @@ export async function undoSale(
   try {
     await kassa.refundOrderByRef(ref, id, { unshipped: true, reason: "the card could not be charged" });
   } catch (error) {
+    if (isRefused(error, "amount_needed")) return cancellationByStaff(await kassa.getOrderByRef(ref), payment);
     if (!isRefused(error, "already_shipped")) throw error;
   }
   return [...unchargedMatters(await kassa.getOrderByRef(ref), payment)];
+}
+
+/** Only staff know which units their settled refund was for. A wrong amount would credit the wallet, or misstate what to collect. */
+function cancellationByStaff(order: Order, payment: Stripe.PaymentIntent): Matter[] {
+  const finding: Finding = {
+    kind: "card_not_charged",
+    problem:
+      "The card could not be charged, but the unshipped units are not cancelled: a settled refund without lines may have been for them.",
+    nextStep:
+      "Do not ship this order. If the settled refund is a mistake, void it, and the units are cancelled by themselves. " +
+      `Otherwise cancel them, with ${REST_OF_VALUE}.`,
+    circumstances: "amount_needed",
+  };
+  const matter = matterOfOrder(order, payment.id, owedByCard(order), finding, figuresAtStripe(order, payment), false);
+  return [matter, ...refundsWithoutCard(order, payment)];
 }
 
 /** Staff may have shipped units or given store credit before the sale was undone, and may refund later. */

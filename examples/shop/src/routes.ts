@@ -125,8 +125,7 @@ app.post(`/orders/:order{${UUID}}/refunds/:refund{${UUID}}`, async (c) => {
   const line = Number(await field(c, "line", /^\d{1,4}$/));
   // The webhook of a dispute or a dashboard refund may be late.
   if (order.reference) await cards.settle(order.reference);
-  const isRefunded = await shop.refund(order.ref, c.req.param("refund"), line, unshipped);
-  if (!isRefunded) throw new HTTPException(409, { message: "Money of this order has already gone back to your card. Please ask our staff." });
+  await shop.refund(order.ref, c.req.param("refund"), line, unshipped);
   return c.redirect(`/orders/${order.id}`, 303);
 });
 

@@ -89,22 +89,9 @@ export async function release({ ref }: Order): Promise<void> {
   }
 }
 
-/**
- * Cancels an unshipped unit of a line, or takes a shipped unit back. kassa-stripe then pays the card's part of the refund.
- * Returns false, and does nothing, while a settled refund stands: that money may have been for the same unit.
- */
-export async function refund(ref: string, id: string, line: number, unshipped: boolean): Promise<boolean> {
-  const { refunds, version: if_version } = await kassa.getOrderByRef(ref);
-  const isRepeat = refunds.some((earlier) => earlier.id === id);
-  if (!isRepeat && refunds.some(({ settled_amount }) => settled_amount !== "0")) return false;
-  try {
-    await kassa.refundOrderByRef(ref, id, { lines: [{ line, quantity: 1, restock: true }], unshipped, reason: "asked for by the customer", if_version });
-    return true;
-  } catch (error) {
-    if (isRefused(error, "version_mismatch")) return refund(ref, id, line, unshipped);
-    throw error;
-  }
-}
+/** Cancels an unshipped unit of a line, or takes a shipped unit back. kassa-stripe then pays the card's part of the refund. */
+export const refund = (ref: string, id: string, line: number, unshipped: boolean): Promise<Order> =>
+  kassa.refundOrderByRef(ref, id, { lines: [{ line, quantity: 1, restock: true }], unshipped, reason: "asked for by the customer" });
 
 /** The order with this id, if that order is still held. */
 export async function findHold(customer: string, id?: string): Promise<Order | undefined> {

@@ -28,19 +28,23 @@ test("a repeated attempt is the same payment", async () => {
   assert.equal(await authorize(order, "first", "pm_card_visa"), payment);
 });
 
-test("after a refund in the dashboard, the shop repeats an earlier refund but makes no new one", async () => {
+test("after a refund in the dashboard, the shop refunds only the last unit, and pays no more than is left", async () => {
   const { customer, order, payment } = await hold(randomUUID());
   await cards.settle(payment);
   const headers = { Cookie: customer.replace("guest-", "guest="), Origin: "http://localhost" };
   const body = new URLSearchParams({ line: "0", kind: "cancel" });
-  const cancel = async (id: string) => (await app.request(`/orders/${order.id}/refunds/${id}`, { method: "POST", headers, body })).status;
-  const first = randomUUID();
-  assert.equal(await cancel(first), 303);
-  await cards.settle(payment);
+  const cancel = (id: string) => app.request(`/orders/${order.id}/refunds/${id}`, { method: "POST", headers, body });
   await stripe.refunds.create({ payment_intent: payment, amount: 100 });
-  assert.deepEqual([await cancel(randomUUID()), await cancel(first)], [409, 303]);
+  const refused = await cancel(randomUUID());
+  assert.equal(refused.status, 409);
+  assert.match(await refused.text(), /Please ask our staff/);
   assert.match(await (await app.request("/matters")).text(), /parcel_open/);
-  assert.deepEqual((await cardRefunds(payment)).sort(), [100, 500]);
+
+  await kassa.refundOrderByRef(order.ref, "office", { lines: [{ line: 0, quantity: 1 }], unshipped: true, amount: "5", reason: "test" });
+  const last = randomUUID();
+  assert.deepEqual([(await cancel(last)).status, (await cancel(last)).status], [303, 303]);
+  await cards.settle(payment);
+  assert.deepEqual([(await cardRefunds(payment)).sort(), await shop.getBalance(customer)], [[100, 200, 500], "5"]);
 });
 
 test("the shop does not start with a currency that it cannot charge exactly", async () => {

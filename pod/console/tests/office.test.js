@@ -467,7 +467,7 @@ test("a token with the right view only looks, and no token is in a cookie", asyn
   }
   await press(tab, "Sign out");
   await shows(tab, "h1", "Sign in");
-  assert.deepEqual(await tab.evaluate(() => [document.cookie, localStorage.length, sessionStorage.length]), ["", 0, 0]);
+  assert.deepEqual(await tab.evaluate(() => [document.cookie, Object.values(localStorage), sessionStorage.length]), ["", ["1"], 0], "only the number of sign-outs stays");
   await tab.close();
 });
 

@@ -178,7 +178,7 @@ test("open tabs share the token, which is gone after Sign out or with the last t
   await signIn(first, shop.tokens.warehouse);
   await shows(second, "#view-only", "Warehouse");
   await Promise.all([first.close(), second.close()]);
-  assert.deepEqual(await browser.storageState({ indexedDB: true }), { cookies: [], origins: [] });
+  assert.doesNotMatch(JSON.stringify(await browser.storageState({ indexedDB: true })), new RegExp(`${shop.tokens.shop}|${shop.tokens.warehouse}`));
   const later = await browser.newPage();
   await later.goto(OFFICE);
   await shows(later, "h1", "Sign in");
@@ -227,6 +227,21 @@ for (const where of ["this", "another"]) {
     await hasForgotten(credit);
   });
 }
+
+test("Sign out also ends the change of a tab that is on another site just then", async () => {
+  const credit = await creditInVain("creditor-away");
+  const other = await credit.tab.context().newPage();
+  await other.goto(OFFICE);
+  await shows(other, "h1", "Today");
+  await credit.tab.goto("about:blank");
+  await press(other, "Sign out");
+  await press(other, "Sign out anyway");
+  await shows(other, "h1", "Sign in");
+  const before = credit.attempts.length;
+  await credit.tab.goBack();
+  await hasForgotten(credit);
+  assert.equal(credit.attempts.length, before);
+});
 
 test("an unanswered change ends with a token that kassa no longer takes", async () => {
   const credit = await creditInVain("creditor-revoked");

@@ -16,6 +16,7 @@ mod drain;
 mod forget;
 pub mod health;
 mod help;
+mod import;
 mod manual;
 pub mod nginx_config;
 mod period;
@@ -31,7 +32,6 @@ mod upgrade;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use kassa_client::Token;
-use kassa_import as import;
 use kassa_lab::{bench, compare, http, torture, verify};
 use kassa_maintenance::{convert, data};
 use kassa_server::serve;

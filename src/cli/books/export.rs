@@ -12,7 +12,7 @@ Example:
   kassa export customers > customers.csv
   kassa export entries --format jsonl > ledger.jsonl
   kassa export orders --from 2026-03-01 --to 2026-04-01    the orders of March
-  kassa export customers --to 2026-04-01                   the balances at the end of March
+  kassa export balances --to 2026-04-01                    the balances in named currencies at the end of March
   kassa export entries s3://shop/kassa                     from a backup, with the trimmed entries
 
 All rows show the same moment, even while the cluster sells. Items and customers that only `batch_init` has touched are left out, and so are

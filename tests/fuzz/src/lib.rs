@@ -220,30 +220,30 @@ pub fn body(bytes: &[u8]) {
 
 /// A file for `kassa import`.
 pub fn import(bytes: &[u8]) {
-    match kassa_import::read(bytes, &kassa_import::Options::default()) {
-        Ok((_, rows)) => {
-            let ids: std::collections::BTreeSet<&str> = rows.iter().map(|row| row.id.as_str()).collect();
-            // An id may have a row for each currency and location, but its rows must agree.
-            let mut amounts = std::collections::BTreeMap::new();
-            let mut counts = std::collections::BTreeMap::new();
-            let mut scopes = std::collections::BTreeSet::new();
-            for row in &rows {
-                let amount = row.amount.and_then(|it| amounts.insert((&row.id, row.currency), it));
-                assert!(amount.is_none() || amount == row.amount, "an id has two amounts in a currency");
-                let count = row.stock.and_then(|it| counts.insert((&row.id, &row.location), it));
-                assert!(count.is_none() || count == row.stock, "an id has two counts at a location");
-                if row.amount.is_some() && row.stock.is_some() {
-                    assert!(scopes.insert((&row.id, row.currency, &row.location)), "a row is repeated");
-                }
-            }
-            assert!(
-                ids.into_iter().all(|id| kassa_contract::v1::check_id(id).is_ok()),
-                "an id is not lawful"
-            );
-        }
-        Err(faults) => {
-            let longest = faults.first().iter().map(|fault| fault.to_string().len()).max();
-            assert!(longest.is_some_and(|bytes| bytes < 8_192), "the longest fault has {longest:?} bytes");
+    use kassa_import::{Options, Severity, Source, Table};
+    use std::collections::{BTreeMap, BTreeSet};
+
+    let options = Options::default();
+    let table = match Table::read(Source::Memory(bytes.to_vec()), &options) {
+        Ok(table) => table,
+        Err(error) => return assert!(error.to_string().len() < 8_192, "a long error: {error}"),
+    };
+    for line in table.report.short_listing(Severity::Wrong) {
+        assert!(line.len() < 8_192, "a long error: {line}");
+    }
+    let mut ids = BTreeSet::new();
+    for rows in table.rows_by_id() {
+        let rows = rows.expect("the file was read before");
+        assert!(kassa_contract::v1::check_id(&rows[0].id).is_ok(), "an id is not lawful");
+        assert!(ids.insert(rows[0].id.clone()), "the rows of an id are not together");
+        // An id may have a row for each currency and location, but its rows must agree.
+        let (mut amounts, mut counts, mut scopes) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        for row in &rows {
+            let amount = row.money().and_then(|it| amounts.insert(row.currency, it));
+            assert!(amount.is_none() || amount == row.money(), "an id has two amounts in a currency");
+            let count = row.count().and_then(|it| counts.insert(&row.location, it));
+            assert!(count.is_none() || count == row.count(), "an id has two counts at a location");
+            assert!(scopes.insert((row.currency, &row.location)), "a row is repeated");
         }
     }
 }

@@ -54,7 +54,9 @@ fn the_books_are_audited_summed_and_exported_while_a_pod_is_dead() {
     let (one, two) = ("2.000000000000000001", "4.000000000000000002");
     assert_eq!(shown, [json!([carts[0], one, one]), json!([carts[1], two, "0"])]);
     let customers = run(&["export", "customers"]);
-    let start = format!("\u{feff}customer,balance,version,id_check\r\n{user},5.999999999999999998,5,x");
+    let start = format!(
+        "\u{feff}customer,balance,version,id_check,named_balances,exported_balance\r\n{user},5.999999999999999998,5,x"
+    );
     assert!(customers.starts_with(&start) && customers.lines().count() == 2, "{customers}");
     assert!(run(&["export", "items"]).contains(&format!("\r\n{item},{one},2,0,0,2,")));
     assert_eq!(run(&["export", "entries"]).lines().count(), 10);

@@ -1,8 +1,10 @@
 //! `kassa import` into a running pod.
 
+mod counted_at;
 mod edits;
 mod preflight;
 mod scopes;
+mod shops;
 
 use crate::operators::FEW_SHARDS;
 use kassa_testkit::{Plan, Process, ask, exchange, field, good, kassa, output, printed, put, scratch};
@@ -54,6 +56,37 @@ impl Shop {
         ended.2
     }
 
+    /// Gives the messages of an import that must succeed.
+    #[track_caller]
+    fn accepts(&self, name: &str, text: &str) -> String {
+        let (code, _, said) = self.import_at(self.port(), name, text);
+        assert_eq!(code, 0, "{said}");
+        said
+    }
+
+    #[track_caller]
+    fn notes(&self, name: &str, text: &str, note: &str) {
+        let said = self.accepts(name, text);
+        assert!(said.contains(note), "{said}");
+    }
+
+    /// The import must report a row, and go on with the rest.
+    #[track_caller]
+    fn reports(&self, name: &str, text: &str, message: &str) {
+        let (code, summary, said) = self.import_at(self.port(), name, text);
+        assert!(code == 1 && summary.ends_with(" reported") && said.contains(message), "{summary}\n{said}");
+    }
+
+    #[track_caller]
+    fn refuses(&self, name: &str, text: &str, message: &str) {
+        let said = self.import(name, text, 1, "");
+        assert!(said.contains(message) && said.contains("nothing was imported"), "{said}");
+    }
+
+    fn lacks(&self, sku: &str) -> bool {
+        ask(self.port(), "GET", &format!("/v1/items/{sku}")).unwrap().0 == 404
+    }
+
     fn get(&self, account: &str, name: &str) -> String {
         field(&good(self.port(), "GET", &format!("/v1/{account}")), name)
     }
@@ -90,69 +123,87 @@ fn sell(port: u16, order: &str, sku: &str) {
 }
 
 #[test]
-fn names_change_only_with_the_flag() {
+fn an_item_without_a_name_gets_one_and_only_the_flag_replaces_it() {
     let shop = Shop::start();
-    let names = || ["MUG", "CUP"].map(|sku| shop.json(&format!("items/{sku}"))["name"].take());
-    let file = "sku,price,stock,name\nMUG,7,10,Mug\nCUP,3,5,Cup\n";
-    shop.import("opening", file, 0, "imported 2 items (2 new)");
-    assert_eq!(names(), [Value::Null, Value::Null]);
+    let names = || ["MUG", "CUP"].map(|sku| shop.get(&format!("items/{sku}"), "name"));
+    shop.accepts("opening", "sku,price,stock,name\nMUG,7,10,Mug\nCUP,3,5,\n");
     sell(shop.port(), "1", "MUG");
-    shop.import("opening --column=name=name", file, 0, "imported 2 items (0 new)");
-    let only_names = "sku,name\nMUG,Red mug\nCUP,\nPOT,Pot\n";
-    shop.import("names --column=name=name", only_names, 1, "imported 1 item (0 new); 1 row not imported");
-    assert_eq!(shop.item("MUG"), ["7", "9"]);
-    shop.import("again", file, 0, "imported 2 items (0 new)");
-    shop.import("again --currency=EUR", file, 0, "imported 2 items (0 new)");
+    shop.notes("opening", "sku,price,stock,name\nMUG,7,10,Beaker\nCUP,3,5,Cup\n", "keeps its other name");
+    assert_eq!(names(), ["Mug", "Cup"]);
+    shop.reports(
+        "names --column=name=name",
+        "sku,name\nMUG,Red mug\nCUP,\nPOT,Pot\n",
+        "\"POT\" does not exist",
+    );
     assert_eq!(names(), ["Red mug", "Cup"]);
+    assert_eq!(shop.item("MUG"), ["7", "9"]);
+}
+
+#[test]
+fn a_dry_run_with_a_cluster_shows_what_would_be_replaced() {
+    let shop = Shop::start();
+    shop.accepts("opening", "sku,price,stock\nMUG,7,10\nCUP,3,5\n");
+    let before = shop.export("entries");
+    let file = "sku,price,stock\nMUG,8,9\nCUP,3,5\nPOT,1,1\n";
+    let (code, printed, said) = shop.import_at(shop.port(), "spring --dry-run --print", file);
+    expect_test::expect![[r#"
+        {"sku":"MUG","price":"8","stock":9,"replaces":{"price":"7","stock":10}}
+        {"sku":"CUP","price":"3","stock":5,"replaces":{}}
+        {"sku":"POT","price":"1","stock":1,"new":true}
+    "#]]
+    .assert_eq(&(printed + "\n"));
+    assert!(
+        code == 0 && said.contains("3 items: 1 new, 1 changed, 1 unchanged; nothing was imported"),
+        "{said}"
+    );
+    let repeat =
+        "1 item: 0 new, 0 changed, 1 unchanged; 1 count set before under this --id; nothing was imported";
+    shop.import("opening --dry-run", "sku,price,stock\nMUG,7,10\n", 0, repeat);
+    shop.refuses("spring --dry-run", "sku,price,stock\nmug,7,10\n", "but \"MUG\" does");
+    assert_eq!(shop.export("entries"), before);
 }
 
 #[test]
 fn a_rerun_with_one_corrected_row_leaves_the_other_rows_alone() {
     let shop = Shop::start();
     shop.import("opening", "sku,price,stock\nMUG,7.25,10\nCUP,3,5\nPOT,x,1\n", 1, "");
-    assert_eq!(ask(shop.port(), "GET", "/v1/items/MUG").unwrap().0, 404);
-    shop.import("opening", "sku,price,stock\nMUG,7.25,10\nCUP,3,5\n", 0, "imported 2 items (2 new)");
+    assert!(shop.lacks("MUG"));
+    let file = "sku,price,stock\nMUG,7.25,10\nCUP,3,5\n";
+    shop.import("opening", file, 0, "2 items: 2 new, 0 changed, 0 unchanged");
     shop.put("items/MUG/adjustments/broken", r#"{"delta": -2, "reason": "dropped"}"#);
-
     shop.import(
         "opening",
-        "sku,price,stock\nMUG,7.25,10\nCUP,3.5,5\nPOT,9,1\n",
+        file,
         0,
-        "imported 3 items (1 new)",
+        "2 items: 0 new, 0 changed, 2 unchanged; 2 counts set before under this --id",
     );
-    assert_eq!(shop.get("items/MUG", "on_hand"), "8");
-    assert_eq!([shop.get("items/CUP", "price"), shop.get("items/POT", "on_hand")], ["3.5", "1"]);
+
+    let summary = "3 items: 1 new, 1 changed, 1 unchanged; 2 counts set before under this --id";
+    shop.import("opening", "sku,price,stock\nMUG,7.25,10\nCUP,3.5,5\nPOT,9,1\n", 0, summary);
+    assert_eq!(["MUG", "CUP", "POT"].map(|sku| shop.item(sku)), [["7.25", "8"], ["3.5", "5"], ["9", "1"]]);
 
     let recount = "sku,price,stock\nMUG,7.25,10\nCUP,4,6\n";
-    let said = shop.import("opening", recount, 1, "imported 1 item (0 new); 1 row not imported");
-    assert!(
-        said.contains("row 3: item \"CUP\" is unchanged (id_reused)") && said.contains("a new --id"),
-        "{said}"
-    );
-    assert_eq!([shop.get("items/CUP", "price"), shop.get("items/CUP", "on_hand")], ["3.5", "5"]);
-    shop.import("recount", "sku,price,stock\nCUP,4,6\n", 0, "imported 1 item (0 new)");
-    assert_eq!([shop.get("items/CUP", "price"), shop.get("items/CUP", "on_hand")], ["4", "6"]);
+    shop.reports("opening", recount, "row 3: \"CUP\" has had another count under this --id");
+    assert_eq!(shop.item("CUP"), ["4", "5"]);
+    shop.import("recount", "sku,price,stock\nCUP,4,6\n", 0, "1 item: 0 new, 1 changed, 0 unchanged");
+    assert_eq!(shop.item("CUP"), ["4", "6"]);
 }
 
 #[test]
 fn a_balance_opens_only_new_customers() {
     let shop = Shop::start();
     let (name, file) = ("old shop/1", "customer,balance\nann+a/b %,10.50\nbob,0\ncy,\n");
-    shop.import(name, file, 0, "imported 3 customers (3 new)");
+    shop.accepts(name, file);
     let ann = "customers/ann%2Ba%2Fb%20%25";
     let line = r#"{"sku": "POST", "quantity": 1, "unit_price": "4", "stock": false}"#;
     shop.put(&format!("{ann}/orders/1"), &format!(r#"{{"lines": [{line}], "payment": "wallet"}}"#));
     shop.put("customers/bob/adjustments/gift", r#"{"delta": "2", "reason": "gift"}"#);
-    shop.import(name, file, 0, "imported 0 customers (0 new); 3 existed already");
+    shop.import(name, file, 0, "3 customers: 0 new, 0 changed, 3 unchanged");
 
     let file = "customer,balance\nann+a/b %,11\ncy,5\ndee,1\n";
-    let said = shop.import(name, file, 1, "imported 1 customer (1 new); 2 rows not imported");
-    assert!(
-        said.contains("row 2: customer \"ann+a/b %\" got 10.5 under the name \"old shop/1\", not 11"),
-        "{said}"
-    );
-    assert!(said.contains("row 3: customer \"cy\" exists with a balance of 0, not 5"), "{said}");
-    shop.import("another", "customer,balance\ndee,1\n", 0, "imported 0 customers (0 new); 1 existed already");
+    shop.reports(name, file, "2 rows (2-3), such as row 2: \"ann+a/b %\" got 10.5 under this --id, not 11");
+    shop.reports(name, "customer,balance\ncy,5\n", "\"cy\" exists with a balance of 0, not 5");
+    shop.accepts("another", "customer,balance\ndee,1\n");
     let balances = [ann, "customers/bob", "customers/cy", "customers/dee"].map(|it| shop.get(it, "balance"));
     assert_eq!(balances, ["6.5", "2", "0", "1"]);
 }
@@ -167,7 +218,7 @@ fn an_export_of_one_cluster_fills_another() {
         [("items", "sku,price,stock", "0.125,3"), ("customers", "customer,balance", "1234.567")]
     {
         let rows: String = ids.iter().map(|id| format!("{id},{values}\n")).collect();
-        let summary = format!("imported 135 {what} (135 new)");
+        let summary = format!("135 {what}: 135 new, 0 changed, 0 unchanged");
         first.import("a", &format!("{header}\n{rows}"), 0, &summary);
         second.import("b", &first.export_csv(what), 0, &summary);
         let copied = second.export(what);
@@ -179,7 +230,7 @@ fn an_export_of_one_cluster_fills_another() {
 fn text_stays_in_its_cell_where_semicolons_and_tabs_separate_too() {
     let shop = Shop::start();
     let file = "sku,price,stock,location\n\"a;=1\",5,3,\"b\"\";=2\"\n";
-    shop.import("c;=3 --currency=EUR", file, 0, "imported 1 item (1 new)");
+    shop.accepts("c;=3 --currency=EUR", file);
     for (id, reason) in ["d\t=4", "\0=5", "e\n=6"].iter().enumerate() {
         let body = serde_json::json!({"delta": 1, "reason": reason});
         shop.put(&format!("items/a%3B%3D1/adjustments/{id}"), &body.to_string());
@@ -191,61 +242,28 @@ fn text_stays_in_its_cell_where_semicolons_and_tabs_separate_too() {
     for table in ["items", "prices", "locations"] {
         let (before, file) = (shop.export(table), shop.export_csv(table));
         assert!(file.contains("\n\"a;=1\","), "{file}");
-        shop.import(&format!("{table} --force-counts"), &file, 0, "imported 1 item (0 new)");
+        shop.accepts(&format!("{table} --force-counts"), &file);
         assert_eq!(shop.export(table), before);
     }
 }
 
 #[test]
-fn an_export_with_new_prices_does_not_undo_sales() {
-    let shop = Shop::start();
-    shop.import("opening", "sku,price,stock\nLAMP,5,3\nMUG,2,8\n", 0, "imported 2 items (2 new)");
-    let edited =
-        shop.export_csv("items").replace("LAMP,5,", "LAMP,6,").replace("MUG,2,8,0,0,8,", "MUG,3,8,0,0,9,");
-    let file = edited + "POT,9,,,,4\r\n";
-    sell(shop.port(), "1", "LAMP");
-    let said = shop.import("prices", &file, 1, "imported 2 items (1 new); 1 item without the count");
-    assert!(
-        said.contains("the count of item \"LAMP\" is left out") && said.contains("--force-counts"),
-        "{said}"
-    );
-    let items = || ["LAMP", "MUG", "POT"].map(|sku| shop.item(sku));
-    assert_eq!(items(), [["6", "2"], ["3", "9"], ["9", "4"]]);
-
-    // This import has counted the mug, so its new version is no reason to name it, even when its price is corrected.
-    sell(shop.port(), "2", "MUG");
-    let file = file.replace("MUG,3,", "MUG,4,");
-    shop.import("prices", &file, 1, "imported 2 items (0 new); 1 item without the count");
-    assert_eq!(items(), [["6", "2"], ["4", "8"], ["9", "4"]]);
-
-    shop.import("prices --force-counts", &file, 0, "imported 3 items (0 new)");
-    assert_eq!(items(), [["6", "3"], ["4", "8"], ["9", "4"]]);
-}
-
-#[test]
 fn a_file_may_have_only_prices_or_only_counts() {
     let shop = Shop::start();
-    shop.import("opening", "sku,price,stock\nLAMP,5,3\nMUG,2,8\n", 0, "imported 2 items (2 new)");
-    shop.import("prices", "sku,price\nLAMP,6\n", 0, "imported 1 item (0 new)");
+    shop.accepts("opening", "sku,price,stock\nLAMP,5,3\nMUG,2,8\n");
+    shop.accepts("prices", "sku,price\nLAMP,6\n");
     assert_eq!(shop.item("LAMP"), ["6", "3"]);
 
-    let counts = "sku,stock\nLAMP,7\nMUG,\nLMAP,1\n";
-    let said = shop.import("stocktake", counts, 1, "imported 1 item (0 new); 1 row not imported");
-    assert!(said.contains("row 4: item \"LMAP\" does not exist"), "{said}");
-    assert_eq!(ask(shop.port(), "GET", "/v1/items/LMAP").unwrap().0, 404);
+    shop.reports("stocktake", "sku,stock\nLAMP,7\nMUG,\nLMAP,1\n", "row 4: \"LMAP\" does not exist");
+    assert!(shop.lacks("LMAP"));
     assert_eq!([shop.item("LAMP"), shop.item("MUG")], [["6", "7"], ["2", "8"]]);
 
     sell(shop.port(), "1", "LAMP");
-    let counts = "sku,stock\nLAMP,7\nMUG,some\n";
-    let said =
-        shop.import("stocktake --skip-bad-rows", counts, 1, "imported 1 item (0 new); 1 bad row skipped");
+    let summary =
+        "1 item: 0 new, 0 changed, 1 unchanged; 1 count set before under this --id; 1 bad row skipped";
+    let said = shop.import("stocktake --skip-bad-rows", "sku,stock\nLAMP,7\nMUG,some\n", 1, summary);
     assert!(said.contains("skipped row 3, column \"stock\""), "{said}");
-    shop.import(
-        "old",
-        "sku,on_hand,version\nLAMP,3,2\n",
-        1,
-        "imported 0 items (0 new); 1 item without the count",
-    );
+    shop.reports("old", "sku,on_hand,version\nLAMP,3,2\n", "has changed since the export");
     assert_eq!([shop.item("LAMP"), shop.item("MUG")], [["6", "6"], ["2", "8"]]);
 }
 
@@ -253,8 +271,8 @@ fn a_file_may_have_only_prices_or_only_counts() {
 fn a_change_between_the_lookup_and_the_write_is_not_undone() {
     let shop = Shop::start();
     let pod = shop.port();
-    shop.import("opening", "sku,price,stock\nLAMP,5,3\n", 0, "imported 1 item (1 new)");
-    let file = shop.export_csv("items").replace("LAMP,5,", "LAMP,6,");
+    shop.accepts("opening", "sku,price,stock\nLAMP,5,3\n");
+    let file = shop.export_csv("items").replace("LAMP,5,3,0,0,3,", "LAMP,6,3,0,0,9,");
     let (port, _) = proxy_with(pod, move || sell(pod, "1", "LAMP"), |_, _| None);
     let (code, _, said) = shop.import_at(port, "prices", &file);
     assert!(code == 1 && said.contains("is left out"), "{said}");
@@ -268,13 +286,14 @@ fn a_change_between_the_lookup_and_the_write_is_not_undone() {
 #[test]
 fn an_export_of_customers_neither_doubles_nor_refills_a_wallet() {
     let shop = Shop::start();
-    shop.import("opening", "customer,balance\n0042,20.5\n", 0, "imported 1 customer (1 new)");
+    shop.accepts("opening", "customer,balance\n0042,20.5\n");
     let file = shop.export_csv("customers");
     let said = shop.import("again", &file.replace("\n0042,", "\n42,"), 1, "");
     assert!(said.contains("\"42\" does not match its id_check, which is that of \"0042\""), "{said}");
 
     shop.put("customers/0042/adjustments/spent", r#"{"delta": "-20", "reason": "payout"}"#);
-    shop.import("again --force-counts", &file, 1, "imported 0 customers (0 new); 1 row not imported");
+    shop.refuses("again --force-counts", &file, "No import changes a balance");
+    shop.reports("again --overwrite", &file, "exists with a balance of 0.5");
     let customers = shop.export("customers");
     assert!(customers.len() == 1 && customers[0]["balance"] == "0.5", "{customers:?}");
 }
@@ -337,7 +356,7 @@ fn a_request_without_a_final_answer_is_repeated_under_its_key() {
             .copied()
     });
     let (code, summary, said) = shop.import_at(port, "a", &customers(130));
-    assert_eq!((code, summary.as_str()), (0, "imported 130 customers (130 new)"), "{said}");
+    assert_eq!((code, summary.as_str()), (0, "130 customers: 130 new, 0 changed, 0 unchanged"), "{said}");
     let keys: Vec<Vec<String>> = posts.lock().unwrap().values().cloned().collect();
     assert!(keys.len() == 2 && keys[0][0] != keys[1][0], "{keys:?}");
     assert!(keys.iter().all(|keys| keys.len() >= 5 && keys.iter().all(|key| *key == keys[0])), "{keys:?}");
@@ -359,7 +378,7 @@ fn the_same_command_finishes_an_import_that_was_interrupted() {
     );
     let (code, summary, said) = shop.import_at(shop.port(), "a", &file);
     assert!(
-        code == 0 && summary.ends_with("existed already") && !summary.starts_with("imported 0"),
+        code == 0 && !summary.contains(": 0 new") && !summary.ends_with(" 0 unchanged"),
         "{summary} {said}"
     );
     let customers = shop.export("customers");

@@ -1,12 +1,15 @@
 //! How `kassa import` reads files. No test here needs a cluster.
 
 mod names;
+mod numbers;
 mod quotes;
 mod scopes;
+mod shops;
+mod tables;
 
 use clap::Parser;
 use expect_test::expect;
-use kassa_import::{Options, Row, read};
+use kassa_import::{Options, Row, Severity, Source, Table};
 use kassa_testkit::{kassa, output, printed, scratch, spawn, told};
 use proptest::prelude::*;
 use std::io::{Read, Write};
@@ -18,21 +21,42 @@ struct Flags {
     options: Options,
 }
 
-/// A line for each row, or for each fault.
+/// A line for each row, or for each error. Names are left out.
 fn read_with(flags: &str, file: impl AsRef<[u8]>) -> String {
+    read_as(flags, file, |row| {
+        let numbers = [row.money().map(|it| it.to_string()), row.count().map(|it| it.to_string())];
+        let more = [
+            row.currency.map(|it| format!(" in {it}")),
+            row.location.as_ref().map(|it| format!(" at {it}")),
+            row.for_sale.as_ref().filter(|it| !it.value).map(|_| " off sale".to_owned()),
+        ];
+        let [numbers, more] =
+            [numbers.map(Option::unwrap_or_default).join("|"), more.map(Option::unwrap_or_default).concat()];
+        format!("{}|{numbers}{more}", row.id)
+    })
+}
+
+fn read_as(flags: &str, file: impl AsRef<[u8]>, show: impl Fn(&Row) -> String) -> String {
     let Flags { options } = Flags::parse_from(["import"].into_iter().chain(flags.split_whitespace()));
-    let line = |row: &Row| {
-        let numbers = [row.amount.map(|it| it.to_string()), row.stock.map(|it| it.to_string())];
-        let scope =
-            [row.currency.map(|it| format!(" in {it}")), row.location.as_ref().map(|it| format!(" at {it}"))];
-        let scope = scope.map(Option::unwrap_or_default).concat();
-        let name = row.name.as_ref().map(|it| format!(" called {it}")).unwrap_or_default();
-        format!("{}|{}{scope}{name}\n", row.id, numbers.map(Option::unwrap_or_default).join("|"))
+    let lines = match Table::read(Source::Memory(file.as_ref().to_vec()), &options) {
+        Err(error) => vec![error.to_string()],
+        Ok(table) if table.report.rows(Severity::Wrong) > 0 && !flags.contains("--skip-bad-rows") => {
+            table.report.short_listing(Severity::Wrong)
+        }
+        Ok(table) => {
+            let mut rows = Vec::from_iter(table.rows_by_id().flat_map(Result::unwrap));
+            rows.sort_by_key(|row| row.number);
+            rows.iter().map(show).collect()
+        }
     };
-    match read(file.as_ref(), &options) {
-        Ok((_, rows)) => rows.iter().map(line).collect(),
-        Err(faults) => faults.first().iter().map(|fault| format!("{fault}\n")).collect(),
-    }
+    lines.into_iter().map(|line| line + "\n").collect()
+}
+
+/// The file must have one kind of error, with these words.
+#[track_caller]
+fn refuses(flags: &str, file: impl AsRef<[u8]>, words: &str) {
+    let said = read_with(flags, file);
+    assert!(said.contains(words) && said.lines().count() == 1, "{words}: {said}");
 }
 
 /// All that a dry run prints, with its exit code.
@@ -62,50 +86,51 @@ fn files_as_people_save_them_read_like_a_clean_one() {
         "sku, price, stock\n=\"007\", $7.25, \"1,200\",\n \"Café\" , \"$1,234.50\", 0,\n",
         "sku|Price (€)|On Hand\n007|7.25E+00|1.2e3\nCafé|1'234.50|-0\n",
     ];
-    let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
     let marked = format!("\u{feff}{clean}");
-    let encoded: [Vec<u8>; 5] = [
-        utf16(&marked, u16::to_le_bytes),
-        utf16(&marked, u16::to_be_bytes),
-        utf16(clean, u16::to_le_bytes),
-        utf16(clean, u16::to_be_bytes),
-        b"sku;price;stock\n007;7,25 \x80;1200\nCaf\xe9;1234,5;0\n".to_vec(),
-    ];
+    let encoded =
+        [u16::to_le_bytes, u16::to_be_bytes].map(|bytes| marked.encode_utf16().flat_map(bytes).collect());
     for file in texts.map(Vec::from).into_iter().chain(encoded) {
         assert_eq!(shown(&file), "007|7.25|1200\nCafé|1234.5|0\n", "{}", String::from_utf8_lossy(&file));
     }
 }
 
 #[test]
-fn the_whole_file_decides_its_encoding() {
+fn only_a_cell_that_is_read_needs_valid_bytes() {
     // Characters of three bytes straddle the chunks in which the file is read.
-    let start = format!("sku,price,name\nA,1,{}\n", "€".repeat(70_000));
-    assert_eq!(shown(format!("{start}Café,2\n")), "A|1|\nCafé|2|\n");
-    let ascii = start.replace('€', "e");
-    assert_eq!(shown([ascii.as_bytes(), b"Gr\xf6\xdfe,2\n"].concat()), "A|1|\nGröße|2|\n");
+    let start = format!("sku,price,note\nA,1,{}\n", "€".repeat(70_000));
+    assert_eq!(shown([start.as_bytes(), b"Caf\xc3\xa9,2,gr\xfcn\n"].concat()), "A|1|\nCafé|2|\n");
+    for row in [&b"Gr\xf6\xdfe,2,\n"[..], b"B,2 \x80,\n"] {
+        let file = [start.as_bytes(), row].concat();
+        refuses("", &file, "--encoding windows-1252");
+        assert_eq!(read_with("--skip-bad-rows", &file), "A|1|\n");
+    }
 }
 
 #[test]
 fn a_flag_settles_what_is_ambiguous() {
-    let cases: [(&[u8], &str, &str, &str); 14] = [
+    let cases: [(&[u8], &str, &str, &str); 18] = [
         (
             b"sku,price\nA,1.234\nB,7.25",
-            "--decimal point if it means 1.234",
+            "may mean 1.234 or 1234; give --decimal point for the first",
             "--decimal point",
             "A|1.234|\nB|7.25|\n",
         ),
-        (b"sku;price\nA;1.234", "--decimal comma if it means 1234", "--decimal comma", "A|1234|\n"),
-        (b"sku;price;stock\nA;5;1.200", "is ambiguous", "--decimal comma", "A|5|1200\n"),
-        (b"sku;price;stock\nA;5,5;1.000", "is ambiguous", "--decimal comma", "A|5.5|1000\n"),
-        (
-            b"Variant SKU;Variant Price\nA;1.200\nB;7,25",
-            "is ambiguous",
-            "--decimal comma",
-            "A|1200|\nB|7.25|\n",
-        ),
+        (b"sku;price\nA;1.234", "--decimal comma for the second", "--decimal comma", "A|1234|\n"),
+        (b"sku;price;stock\nA;5;1.200", "may mean", "--decimal comma", "A|5|1200\n"),
+        (b"sku;price;stock\nA;5,5;1.000", "may mean", "--decimal comma", "A|5.5|1000\n"),
+        (b"Variant SKU;Variant Price\nA;1.200\nB;7,25", "may mean", "--decimal comma", "A|1200|\nB|7.25|\n"),
         (b"sku,price\n\xf7\xe0\xe9-1,2", "--encoding", "--encoding windows-1251", "чай-1|2|\n"),
         (b"sku,price\nCaf\x8e,2", "--encoding", "--encoding macintosh", "Café|2|\n"),
-        (b"sku,price,name\nCaf\xc3\xa9,2,\xe9", "--encoding", "--encoding utf-8", "Café|2|\n"),
+        (b"sku,price\nKo\xe8ka,2", "--encoding", "--encoding windows-1250", "Kočka|2|\n"),
+        (b"sku;price\nCaf\xe9;2 \x80", "--encoding windows-1252", "--encoding windows-1252", "Café|2|\n"),
+        (
+            b"s\0k\0u\0,\0p\0r\0i\0c\0e\0\n\0A\0,\x002\0",
+            "--encoding utf-16le",
+            "--encoding utf-16le",
+            "A|2|\n",
+        ),
+        (b"sku,name,Preis\nA,Mug,2", "--column price=NAME", "--column price=Preis", "A|2|\n"),
+        (b"UGS,Nom\nA,Mug", "WooCommerce must be in English", "--column sku=UGS --column name=Nom", "A||\n"),
         (b"sku,price\nTotal,2", "--verbatim-ids", "--verbatim-ids", "Total|2|\n"),
         (b"sku,price\na\xc2\xa0b,2", "no-break space", "--verbatim-ids", "a\u{a0}b|2|\n"),
         (b"Nr,Preis\nA,2", "--column sku=NAME", "--column sku=nr --column price=Preis", "A|2|\n"),
@@ -129,48 +154,40 @@ fn a_flag_settles_what_is_ambiguous() {
 fn each_fault_is_named_with_its_row_and_column() {
     let file = format!(
         "sku,price,stock,name\r\nA,1,1,\"two\r\nlines\"\r\n\r\nA,,-1\r\n,n/a,1.5\r\nB,7,25,3,mug\r\nC,7,25,3,\r\na/../b,-2\r\n\
-         \u{1b}[2JD,$1\r\n4.00638E+12,2 €\r\n{},1e20\r\nsku,1\r\nE,1,1,\"12 inch\r\nF,1,1,\"13 inch\r\n",
+         \u{1b}[2JD,$1\r\n4.00638E+12,2 €\r\n{},1e20\r\nsku,1\r\n",
         "é".repeat(65)
     );
     expect![[r#"
-        row 4, column "sku": "A" is also in row 2; keep one of the rows
-        row 4, column "price": the item has no price; fill it in, or delete the row
+        2 rows (2, 4), such as row 2: "A" is also in row 4; keep one of the rows
+        row 4, column "price": the cell is empty; fill it in, or delete the row
         row 4, column "stock": "-1" is negative, but the stock is a count of units
-        row 5, column "sku": the item has no id; fill it in, or delete the row
         row 5, column "price": "n/a" is not a number such as 7.25
+        row 5, column "sku": the item has no id; fill it in
         row 5, column "stock": "1.5" is not a whole number
-        row 6: the row has 5 cells, but the header has 4; put quotes around a value that contains ",", or remove the surplus
-        row 7: the row has 5 cells, but the header has 4; put quotes around a value that contains ",", or remove the surplus
-        row 8, column "sku": "a/../b" is or has `.` or `..` between slashes, which proxies and clients resolve: send another id
+        2 rows (6-7), such as row 6: the row has 5 cells, but the header has 4; put quotes around a value that contains ",", or remove the surplus
         row 8, column "price": "-2" is negative, which no price or balance can be
+        row 8, column "sku": "a/../b" is or has `.` or `..` between slashes, which proxies and clients resolve: send another id
         row 9, column "sku": "\u001b[2JD" has a control character: send an id without one
-        row 10, column "sku": "4.00638E+12" is a long number that a spreadsheet has rounded; format the column as text and fill it again, or give --verbatim-ids if the id is right
         row 10, column "price": "2 €" is in €, but an earlier row is in $; convert all amounts to one currency
-        row 11, column "sku": "é…" is over 128 bytes long: send a shorter id
+        row 10, column "sku": "4.00638E+12" is a long number that a spreadsheet has rounded; format the column as text and fill it again, or give --verbatim-ids if the id is right
         row 11, column "price": "1e20" has more than 15 digits before the point
+        row 11, column "sku": "é…" is over 128 bytes long: send a shorter id
         row 12, column "sku": "sku" repeats the header; delete the row, or give --verbatim-ids if the id is right
-        row 13: a cell begins with a quote that is not closed; close the quote or remove it
     "#]].assert_eq(&shown(file).replace(&"é".repeat(65), "é…"));
 }
 
 #[test]
 fn a_file_that_is_no_table_is_told_so() {
-    let files: [&[u8]; 6] = [
-        b"",
-        b"PK\x03\x04\x14\0",
-        b"sku,price\n",
-        b"A,7.25\nB,3\n",
-        b"sku,price,Price\nA,1,2\n",
-        b"customer\n\"ann\nbob\n",
-    ];
+    let files: [&[u8]; 5] =
+        [b"", b"PK\x03\x04\x14\0", b"A,7.25\nB,3\n", b"sku,price,Price\nA,1,2\n", b"customer\n\"ann\nbob\n"];
     expect![[r#"
         the file is empty, or begins with a quote that is not closed
         the file is a workbook or a zip archive; save the sheet as CSV, or unpack the archive
-        row 1: no item follows the header
-        row 1: there is no column "sku" among "A", "7.25"; a header has sku and price, or customer; add one, or name the columns as in --column sku=NAME
+        row 1: there is no column "sku" among "A", "7.25". An export of WooCommerce must be in English; in any other file, name the column with --column sku=NAME, or --column customer=NAME for customers
         row 1: several columns are called "price"; rename all but the right one
         row 2: a cell begins with a quote that is not closed; close the quote or remove it
     "#]].assert_eq(&files.map(shown).concat());
+    assert!(dry_run("", "sku,price\n").ends_with("no item follows the header of file.csv\nexit 1\n"));
 }
 
 const SHOPIFY: &str = "\
@@ -192,7 +209,7 @@ fn exports_are_read_as_they_are() {
     let woocommerce = "\u{feff}ID,Type,SKU,\"In stock?\",Stock,\"Sale price\",\"Regular price\",Parent\n\
         1,variable,tee,1,40,,,\n2,variation,tee-s,1,parent,9,\"12,50\",tee\n3,\"variation, virtual\",'-tee,0,'-3,,13,tee\n\
         4,grouped,set,1,,,20,\n5,simple,draft,1,,,,\n6,simple,'007,1,4,,2,\n";
-    assert_eq!(shown(woocommerce), "tee-s|12.5|\n-tee|13|0\n'007|2|4\n");
+    assert_eq!(read_with("--sale-prices=false", woocommerce), "tee-s|12.5|\n-tee|13|0\n'007|2|4\n");
 
     let kassa = "\u{feff}sku,price,available,reserved,held,on_hand,version\r\n'=1,1.234,1,2,3,6,9\r\n''a,1,0,0,0,0,1\r\n e\u{301} ,1,0,0,0,0,1\r\n";
     assert_eq!(shown(kassa), "=1|1.234|6\n'a|1|0\n e\u{301} |1|0\n");
@@ -216,10 +233,7 @@ fn an_id_must_match_its_check() {
     let saved = changes.iter().fold(exported.to_owned(), |file, (from, to)| file.replace(from, to));
     expect![[r#"
         row 2, column "customer": "42" does not match its id_check, which is that of "0042"; format the column as text and put the zeros back
-        row 3, column "customer": "100000" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
-        row 4, column "customer": "04-Mar" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
-        row 5, column "customer": "12345678901234500" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
-        row 6, column "customer": "49" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+        4 rows (3-6), such as row 3, column "customer": "100000" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
     "#]].assert_eq(&read_with("--verbatim-ids", &saved));
     assert_eq!(read_with("--skip-bad-rows", &saved), "'=1|6|\n Total |7|\n");
 
@@ -240,19 +254,17 @@ map,Default Title,,MAP,1,5
 #[test]
 fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
     expect![[r#"
-        kassa: row 3, column "Variant SKU": "HAT" is also in row 2; keep one of the rows, or make ids from handle and options with --ids-from-handles missing-or-repeated
-        kassa: row 5, column "Variant SKU": the item has no id; fill it in, or delete the row, or make ids from handle and options with --ids-from-handles missing
-        kassa: nothing was imported: file.csv has 2 faults; --skip-bad-rows imports the other rows
+        kassa: 2 rows (2-3), such as row 2: "HAT" is also in row 3; make ids from handle and options with --ids-from-handles missing-or-repeated, or keep one of the rows
+        kassa: row 5, column "Variant SKU": the item has no id; make ids from handle and options with --ids-from-handles missing-or-repeated, or fill it in
+        kassa: nothing was imported: file.csv has 3 bad rows; --skip-bad-rows imports the other rows
         exit 1
     "#]].assert_eq(&dry_run("", SHOPIFY_WITHOUT_SKUS));
     expect![[r#"
         {"sku":"wrap","price":"2","stock":0}
         {"sku":"MAP","price":"5","stock":1}
-        kassa: skipped row 2, column "Variant SKU": "HAT" is also in row 3; keep one of the rows, or make ids from handle and options with --ids-from-handles missing-or-repeated
-        kassa: skipped row 3, column "Variant SKU": "HAT" is also in row 2; keep one of the rows, or make ids from handle and options with --ids-from-handles missing-or-repeated
         kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
-        kassa: 1 row with only an image, skipped; the first is row 4
-        kassa: 1 row with an id that is made from the handle and the options; the first is row 5
+        kassa: row 4: skipped, with only an image
+        kassa: skipped 2 rows (2-3), such as row 2: "HAT" is also in row 3; make ids from handle and options with --ids-from-handles missing-or-repeated, or keep one of the rows
         kassa: the file has 2 items and 2 bad rows; nothing was imported
         exit 1
     "#]].assert_eq(&dry_run("--skip-bad-rows --ids-from-handles missing", SHOPIFY_WITHOUT_SKUS));
@@ -302,29 +314,6 @@ fn a_refusal_of_a_woocommerce_export_names_the_column_of_product_numbers() {
 }
 
 #[test]
-fn values_of_doubtful_use_are_imported_and_their_rows_are_listed() {
-    let file =
-        "Variant SKU,Variant Price,Variant Inventory Qty\nA,2.955,1\nB,12.000,1\nC,7.50,4006381333931\n";
-    let warnings = |flags| {
-        let said = dry_run(flags, file);
-        assert!(said.ends_with("exit 0\n"), "{said}");
-        said.split_inclusive('\n').filter(|line| line.contains("(row")).collect::<String>()
-    };
-    expect![[r#"
-        kassa: 2 rows with a price that is no multiple of the smallest coin of JPY (rows 2, 4); an order for one unit is refused, so round the price unless the item sells only in bulk
-        kassa: 2 rows with three digits after the point, which is unusual in JPY (rows 2-3); 1.200 is read as 1.2, so give --decimal comma if it means 1200
-        kassa: 1 row with a count of eight digits or more (row 4); check that the count is no barcode
-    "#]].assert_eq(&warnings("--currency JPY"));
-    let euros = warnings("--currency EUR --decimal point");
-    assert!(euros.contains("coin of EUR (row 2)") && !euros.contains("three digits"), "{euros}");
-    assert!(!warnings("--currency KWD").contains("KWD"));
-
-    let recalled =
-        dry_run("", "sku,price,available,reserved,held,on_hand,version,for_sale\nA,1,0,0,0,0,1,false\n");
-    assert!(recalled.contains("not for sale in 1 row (row 2)"), "{recalled}");
-}
-
-#[test]
 fn all_bad_rows_are_skipped_and_listed() {
     let skipping = |file: &str| read_with("--skip-bad-rows", file);
     // Only a later row shows that the first row is wrong.
@@ -333,117 +322,11 @@ fn all_bad_rows_are_skipped_and_listed() {
     assert_eq!(skipping("customer,balance\nann,1\nbob,2\nann,3\n"), "bob|2|\n");
     // Nothing tells how many rows an open quote has swallowed.
     assert!(skipping("sku,price\nA,1\n\"B,2\nC,3\n").starts_with("row 3: a cell begins with a quote"));
-    assert!(skipping("sku,price\nA,1\nA,2\n").starts_with("row 2, column \"sku\": \"A\" is also in row 3"));
+    assert!(dry_run("--skip-bad-rows", "sku,price\nA,1\nA,2\n").ends_with("has 2 bad rows\nexit 1\n"));
 
-    let said = dry_run("--skip-bad-rows", &format!("sku,price\nA,1\n{}", ",1\n".repeat(60)));
-    assert_eq!(said.matches("skipped row ").count(), 60, "{said}");
-}
-
-#[test]
-fn woocommerce_columns_that_change_a_meaning_are_named_and_used_only_with_a_flag() {
-    let file = "\
-ID,Type,SKU,Published,Date sale price starts,Date sale price ends,In stock?,Stock,Backorders allowed?,Sale price,Regular price,Parent
-1,simple,on-sale,1,,,1,4,0,15,20,
-2,simple,running,1,2001-01-01 0:00:00,2999-01-01 23:59:59,1,4,notify,15,20,
-3,simple,over,1,,2001-01-01 23:59:59,1,4,0,15,20,
-4,simple,coming,1,2999-01-01,,1,4,0,15,20,
-5,simple,dearer,1,,,0,0,0,25,20,
-6,simple,gone,1.0,,,0.0,,0,,20,
-7,simple,endless,1,,,1,,0,,20,
-8,simple,draft,'-1,,,1,4,0,,20,
-9,variable,,0,,,1,,0,,,
-10,variation,private,1,,,1,4,0,,20,id:9
-11,external,elsewhere,1,,,1,4,0,,20,
-";
-    expect![[r#"
-        {"sku":"on-sale","price":"20","stock":4}
-        {"sku":"running","price":"20","stock":4}
-        {"sku":"over","price":"20","stock":4}
-        {"sku":"coming","price":"20","stock":4}
-        {"sku":"dearer","price":"20","stock":0}
-        {"sku":"gone","price":"20","stock":null}
-        {"sku":"endless","price":"20","stock":null}
-        {"sku":"draft","price":"20","stock":4}
-        {"sku":"private","price":"20","stock":4}
-        {"sku":"elsewhere","price":"20","stock":4}
-        kassa: reading items of a WooCommerce export: sku from "SKU", price from "Regular price", stock from "Stock"
-        kassa: 1 row with a parent product, skipped; the first is row 10
-        kassa: 2 rows without a stock, so only the price is set; the first is row 7
-        kassa: column "Sale price" has a sale price in 5 rows (rows 2-6); the regular price is imported, unless you give --sale-prices
-        kassa: column "Published" marks a product that the online shop does not sell in 2 rows (rows 9, 11); the product is imported for sale, unless you give --published-only
-        kassa: column "Type" marks a product that the online shop does not sell in 1 row (row 12); the product is imported for sale, unless you give --published-only
-        kassa: column "In stock?" marks a product as out of stock without a count of 0 in 1 row (row 7); the mark is ignored, unless you give --stock-status
-        kassa: column "In stock?" marks a product as in stock without a count of its own in 1 row (row 8); a new item has no units to sell
-        kassa: column "Backorders allowed?" allows sales beyond the stock in 1 row (row 3); kassa stops selling when no unit is left
-        kassa: the file has 10 items and no fault; nothing was imported
-        exit 0
-    "#]].assert_eq(&dry_run("", file));
-    expect![[r#"
-        {"sku":"on-sale","price":"15","stock":4}
-        {"sku":"running","price":"15","stock":4}
-        {"sku":"over","price":"20","stock":4}
-        {"sku":"coming","price":"20","stock":4}
-        {"sku":"dearer","price":"20","stock":0}
-        {"sku":"gone","price":"20","stock":0}
-        {"sku":"endless","price":"20","stock":null}
-        kassa: reading items of a WooCommerce export: sku from "SKU", price from "Regular price", stock from "Stock"
-        kassa: 1 row with a parent product, skipped; the first is row 10
-        kassa: 1 row without a stock, so only the price is set; the first is row 8
-        kassa: column "Sale price" has a sale price in 2 rows (rows 2-3); the sale price is imported, and stays until you set another price
-        kassa: column "Sale price" has a sale price that is not lower or does not apply today in 3 rows (rows 4-6); the regular price is imported
-        kassa: column "Published" marks a product that the online shop does not sell in 2 rows (rows 9, 11); the product is skipped
-        kassa: column "Type" marks a product that the online shop does not sell in 1 row (row 12); the product is skipped
-        kassa: column "In stock?" marks a product as out of stock without a count of 0 in 1 row (row 7); the product is counted as 0
-        kassa: column "In stock?" marks a product as in stock without a count of its own in 1 row (row 8); a new item has no units to sell
-        kassa: column "Backorders allowed?" allows sales beyond the stock in 1 row (row 3); kassa stops selling when no unit is left
-        kassa: the file has 7 items and no fault; nothing was imported
-        exit 0
-    "#]].assert_eq(&dry_run("--sale-prices --stock-status --published-only", file));
-
-    let saved = file.replace("2999-01-01,", "01/02/2999,");
-    assert_eq!(shown(&saved), shown(file));
-    let refusal = read_with("--sale-prices", &saved);
-    assert!(
-        refusal.starts_with("row 5, column \"Date sale price starts\": \"01/02/2999\" is not a date"),
-        "{refusal}"
-    );
-}
-
-#[test]
-fn shopify_columns_that_change_a_meaning_are_named_and_used_only_with_a_flag() {
-    let rows = "\
-mug,TRUE,active,MUG,shopify,4,continue,9,12,FALSE
-tea,TRUE,draft,TEA-S,shopify,4,deny,3,,FALSE
-tea,,,TEA-L,shopify,4,deny,5,,
-pot,FALSCH,active,POT,shopify,4,deny,20,,FALSE
-card,TRUE,active,CARD,,-3,deny,25,,TRUE
-";
-    let old = "Handle,Published,Status,Variant SKU,Variant Inventory Tracker,Variant Inventory Qty,\
-        Variant Inventory Policy,Variant Price,Variant Compare At Price,Gift Card";
-    let new = "URL handle,Published on online store,Status,SKU,Inventory tracker,Inventory quantity,\
-        Continue selling when out of stock,Price,Compare-at price,Gift card";
-    expect![[r#"
-        {"sku":"MUG","price":"9","stock":4}
-        {"sku":"TEA-S","price":"3","stock":4}
-        {"sku":"TEA-L","price":"5","stock":4}
-        {"sku":"POT","price":"20","stock":4}
-        {"sku":"CARD","price":"25","stock":0}
-        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
-        kassa: 1 row with a negative stock, which is counted as 0; the first is row 6
-        kassa: column "Gift Card" marks a gift card in 1 row (row 6); it is imported as an item whose sale fills no wallet
-        kassa: column "Published" marks a product that the online shop does not sell in 1 row (row 5); the product is imported for sale, unless you give --published-only
-        kassa: column "Status" marks a product that the online shop does not sell in 2 rows (rows 3-4); the product is imported for sale, unless you give --published-only
-        kassa: column "Variant Inventory Tracker" says that the shop does not track the quantity in 1 row (row 6); the quantity is imported as a count, unless you give --stock-status
-        kassa: column "Variant Inventory Policy" allows sales beyond the stock in 1 row (row 2); kassa stops selling when no unit is left
-        kassa: the file has 5 items and no fault; nothing was imported
-        exit 0
-    "#]].assert_eq(&dry_run("", &format!("{old}\n{rows}")));
-    for header in [old, new] {
-        assert_eq!(
-            read_with("--stock-status --published-only", format!("{header}\n{rows}")),
-            "MUG|9|4\nCARD|25|\n"
-        );
-    }
+    let rows: String = (0..60).map(|n| format!("A{n},1\n,1\n")).collect();
+    let said = dry_run("--skip-bad-rows", &format!("sku,price\n{rows}"));
+    assert!(said.contains("skipped 60 rows (3, 5, ") && said.contains(", 119, 121)"), "{said}");
 }
 
 #[test]
@@ -453,14 +336,13 @@ fn a_dry_run_shows_what_it_has_read_even_from_a_pipe() {
     child.stdin.take().unwrap().write_all(SHOPIFY.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
     expect![[r#"
-        {"sku":"0042","price":"1.25","stock":5}
-        {"sku":"MUG-XL","price":"8","stock":0}
-        {"sku":"'tis","price":"25","stock":null}
-        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
-        kassa: 1 row with only an image, skipped; the first is row 4
-        kassa: 1 row without a stock, so only the price is set; the first is row 5
-        kassa: 1 row with a negative stock, which is counted as 0; the first is row 3
-        kassa: column "Price / India" has the price of another market in 1 row (row 2); that price is not imported, unless --column price=NAME names it
+        {"sku":"0042","price":"1.25","stock":5,"name":"Mug"}
+        {"sku":"MUG-XL","price":"8","stock":0,"name":"Mug"}
+        {"sku":"'tis","price":"25","stock":null,"name":"Card"}
+        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty", name from "Title"
+        kassa: row 2, column "Price / India": the price of another market is not imported, unless --column price=NAME names it
+        kassa: row 3: a negative stock is counted as 0
+        kassa: row 4: skipped, with only an image
         kassa: the file has 3 items and no fault; nothing was imported
     "#]].assert_eq(&String::from_utf8([output.stdout, output.stderr].concat()).unwrap());
     assert!(output.status.success());
@@ -484,8 +366,8 @@ fn the_command_tells_a_wrong_file_from_wrong_use() {
     }
     std::fs::write(&file, format!("sku,price\n{}", ",1\n".repeat(60))).unwrap();
     let (code, said) = told(&mut import(&["--dry-run"]));
-    assert_eq!((code, said.lines().count()), (Some(1), 51));
-    assert!(said.ends_with("has 60 faults, of which 50 are shown\n"), "{said}");
+    assert_eq!((code, said.lines().count()), (Some(1), 2));
+    assert!(said.contains("60 rows (2-61), column \"sku\"") && said.ends_with("has 60 bad rows\n"), "{said}");
 }
 
 #[test]
@@ -522,7 +404,7 @@ proptest! {
 #[test]
 fn a_cell_cannot_close_the_quotes_of_its_message() {
     let said = shown("sku,price\n\"A\"\" is fine, but \"\"B\\\",1\n\"A\"\" is fine, but \"\"B\\\",2\n");
-    assert!(said.contains(r#": "A\" is fine, but \"B\\" is also in row 2"#), "{said}");
+    assert!(said.contains(r#": "A\" is fine, but \"B\\" is also in row 3"#), "{said}");
 }
 
 #[test]

@@ -10,12 +10,33 @@ pub const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The name of the column that holds the checksum of a row's id.
 pub const ID_CHECK: &str = "id_check";
-pub const ITEMS: &[&str] = &["sku", "price", "available", "reserved", "held", "on_hand", "version", ID_CHECK];
-pub const CUSTOMERS: &[&str] = &["customer", "balance", "version", ID_CHECK];
-pub const PRICES: &[&str] = &["sku", "currency", "price", ID_CHECK];
-pub const BALANCES: &[&str] = &["customer", "currency", "balance", ID_CHECK];
-pub const LOCATIONS: &[&str] =
-    &["sku", "location", "available", "reserved", "held", "committed", "on_hand", "version", ID_CHECK];
+/// A column whose name begins with this is a *copy* of another. Users edit only the other, so an import can tell their edits.
+const COPY_PREFIX: &str = "exported_";
+/// The columns that show the amounts in named currencies and at named locations. No import reads them.
+pub const NAMED_AMOUNTS: &[&str] =
+    &["named_prices", "available_at_locations", "on_hand_at_locations", "named_balances"];
+#[rustfmt::skip]
+pub const ITEMS: &[&str] = &[
+    "sku", "price", "available", "reserved", "held", "on_hand", "version", ID_CHECK, "committed", "for_sale", "has_price", "name",
+    "named_prices", "available_at_locations", "on_hand_at_locations",
+    "exported_price", "exported_available", "exported_reserved", "exported_held", "exported_on_hand", "exported_committed",
+    "exported_for_sale", "exported_has_price", "exported_name",
+];
+pub const CUSTOMERS: &[&str] =
+    &["customer", "balance", "version", ID_CHECK, "named_balances", "exported_balance"];
+pub const PRICES: &[&str] = &["sku", "currency", "price", ID_CHECK, "exported_price"];
+pub const BALANCES: &[&str] = &["customer", "currency", "balance", ID_CHECK, "exported_balance"];
+#[rustfmt::skip]
+pub const LOCATIONS: &[&str] = &[
+    "sku", "location", "available", "reserved", "held", "committed", "on_hand", "version", ID_CHECK,
+    "exported_available", "exported_reserved", "exported_held", "exported_committed", "exported_on_hand",
+];
+
+/// The column of which `column` is a copy, if an export has such a copy.
+#[inline]
+pub fn original_of(column: &str) -> Option<&str> {
+    column.strip_prefix(COPY_PREFIX).filter(|_| ITEMS.contains(&column) || CUSTOMERS.contains(&column))
+}
 
 /// Escapes user-supplied text for a cell. Text that looks like a formula gets a leading apostrophe, so that a spreadsheet
 /// does not run it. So does text that already begins with an apostrophe, which keeps the escaping reversible.

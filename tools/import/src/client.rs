@@ -1,14 +1,19 @@
-//! The HTTP requests of an import, sent over one connection to the cluster's `/v1` API.
+//! The HTTP requests of an import, to the cluster's `/v1` API.
 
-use super::header::Kind;
+use crate::account::{Account, Entry};
+use crate::row::Kind;
 use anyhow::{Context, anyhow, bail};
+use jiff::Timestamp;
 use kassa_client::Target;
 use kassa_client::http::{Reply, Request};
 use kassa_client::repeat::{self, Policy, REPEAT_FOR, Repeater};
-use kassa_contract::money::Money;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::{Value, json};
-use std::collections::{BTreeMap, HashMap};
+use kassa_contract::level::Level;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::Value;
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
 use std::time::Duration;
 
 /// The pause before a repeat doubles, so that an import yields to customers when the cluster is overloaded.
@@ -19,267 +24,191 @@ const POLICY: Policy = Policy {
 };
 /// The longest URI to send. Pods and nginx accept 8 KiB, but nginx also counts the rest of the request line.
 const URI_BYTES_MAX: usize = 8000;
-/// The most accounts that a pod lists on one page.
-const PAGE_MAX: usize = 1000;
-/// The sizes of the pages in which an item's newest entries are searched. The first page nearly always has the answer.
-const ENTRY_PAGES: [usize; 3] = [10, 90, 900];
+/// The most elements that a pod lists on one page.
+pub const PAGE_MAX: usize = 1000;
+/// The first page of a statement, which nearly always has the entry that is looked for.
+const FIRST_ENTRIES: usize = 10;
+/// One request reads the feed of at most 512 shards, and a cluster may have 2,048.
+const FEED_PARTS: usize = 4;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
+/// Opens a connection for each request that is in flight at the same time.
 pub struct Client {
-    repeater: Repeater,
-    /// No other client or run has this prefix in its idempotency keys.
+    targets: Vec<Target>,
+    idle: RefCell<Vec<Repeater>>,
+    /// No other run has this prefix in its idempotency keys.
     key_prefix: String,
-    writes: u64,
+    requests: Cell<usize>,
 }
 
-/// A row that the cluster has refused, with the reason.
+/// Why the cluster has refused a row.
+#[derive(Debug, Deserialize)]
 pub struct Refusal {
-    pub id: String,
     pub code: String,
     pub detail: String,
 }
 
-impl Refusal {
-    fn new(id: String, problem: &Value) -> anyhow::Result<Self> {
-        Ok(Self { id, code: text(&problem["code"])?, detail: text(&problem["detail"])? })
-    }
-
-    /// Whether the refusal concerns only the row's stock count, so that the rest of the row can be sent again without the count.
-    pub fn is_of_count(&self) -> bool {
-        matches!(self.code.as_str(), "id_reused" | "item_busy" | "count_below_held")
-    }
-}
-
-/// An item or a customer, as the cluster has it.
-pub struct Account {
-    /// An item's price, or a customer's balance, in the unnamed currency, which applies when a request names no currency.
-    pub amount: String,
-    /// The prices or balances in named currencies, by their codes.
-    pub amounts: BTreeMap<String, String>,
-    /// Whether the item has no price in the unnamed currency. `amount` is then 0, and sending that as the price would make the
-    /// item free.
-    pub lacks_price: bool,
-    /// The item's units at the unnamed location.
-    pub on_hand: u64,
-    pub locations: Vec<String>,
-    pub version: u64,
-}
-
-impl Account {
-    fn with_id(kind: Kind, found: &Value) -> anyhow::Result<(String, Self)> {
-        let (id_field, amount_field) = match kind {
-            Kind::Items => ("sku", "price"),
-            Kind::Customers => ("id", "balance"),
-        };
-        Ok((text(&found[id_field])?, Self::new(found, amount_field)?))
-    }
-
-    /// Reads an account from the cluster's JSON. The fields for currencies and locations are optional, because a pod of release
-    /// 0.2.0 does not send them.
-    fn new(found: &Value, amount_field: &str) -> anyhow::Result<Self> {
-        let entries = |field: &str| found[field].as_object().into_iter().flatten();
-        let amounts = entries("prices").chain(entries("balances"));
-        Ok(Self {
-            amount: text(&found[amount_field])?,
-            amounts: amounts
-                .map(|(code, amount)| Ok((code.clone(), text(amount)?)))
-                .collect::<anyhow::Result<_>>()?,
-            lacks_price: found["has_price"] == false,
-            on_hand: found["on_hand"].as_u64().unwrap_or_default(),
-            locations: entries("locations").map(|(id, _)| id.clone()).collect(),
-            version: found["version"].as_u64().context(NOT_KASSA)?,
-        })
-    }
-}
-
-pub struct Page {
-    /// Each account with its id.
-    pub accounts: Vec<(String, Account)>,
+#[derive(Deserialize)]
+pub struct Page<T> {
+    pub data: Vec<T>,
     /// `None` on the last page.
     pub cursor: Option<String>,
+    truncated: bool,
+}
+
+#[derive(Deserialize)]
+struct Written {
+    done: Vec<Account>,
+    refused: Vec<RefusedRow>,
+}
+
+#[derive(Deserialize)]
+struct RefusedRow {
+    #[serde(alias = "sku")]
+    id: String,
+    problem: Refusal,
 }
 
 impl Client {
-    pub fn new(targets: &[Target], number: usize) -> Self {
-        let key_prefix = format!("import-{}-{number}", repeat::run_id());
-        Self { repeater: Repeater::new(targets, number, POLICY), key_prefix, writes: 0 }
+    pub fn new(targets: Vec<Target>) -> Self {
+        let key_prefix = format!("import-{}", repeat::run_id());
+        Self { targets, idle: RefCell::default(), key_prefix, requests: Cell::new(0) }
     }
 
-    /// Posts rows in one bulk request, and returns the refused ones. All others have succeeded. `id_field` is the JSON
-    /// field that has a row's id.
+    /// Posts up to 128 rows. Returns for each id the account afterwards, or the refusal.
     pub async fn write(
-        &mut self,
-        path: &str,
-        id_field: &str,
+        &self,
+        kind: Kind,
         rows: Vec<Value>,
-    ) -> anyhow::Result<Vec<Refusal>> {
-        if rows.is_empty() {
-            return Ok(Vec::new());
-        }
-        self.writes += 1;
-        let key = format!("{}-{}", self.key_prefix, self.writes);
-        let request = Request {
-            body: Some(json!({ "rows": rows }).to_string()),
-            ..Request::post(path.to_owned(), key)
-        };
-        let answer = parse(&self.ask(&request).await?)?;
-        let (done, refused) = (list(&answer["done"])?, list(&answer["refused"])?);
-        if done.len() + refused.len() != rows.len() {
-            bail!("the cluster answered for {} of {} rows", done.len() + refused.len(), rows.len());
-        }
-        refused.iter().map(|row| Refusal::new(text(&row[id_field])?, &row["problem"])).collect()
+    ) -> anyhow::Result<HashMap<String, Result<Account, Refusal>>> {
+        let key = format!("{}-{}", self.key_prefix, self.requests.get());
+        let body = Some(Value::from_iter([("rows", rows)]).to_string());
+        let written: Written =
+            parse(&self.ask(Request { body, ..Request::post(format!("/v1/{kind}s"), key) }).await?)?;
+        let refused = written.refused.into_iter().map(|row| (row.id, Err(row.problem)));
+        Ok(written.done.into_iter().map(|account| (account.id.clone(), Ok(account))).chain(refused).collect())
     }
 
     /// Looks up at most 128 ids. Returns the accounts that exist, by id.
-    pub async fn accounts(&mut self, kind: Kind, ids: &[&str]) -> anyhow::Result<HashMap<String, Account>> {
-        self.look_up(kind, ids).await?.iter().map(|found| Account::with_id(kind, found)).collect()
-    }
-
-    /// Looks up at most 128 ids. Returns the JSON of the accounts that exist.
-    pub async fn look_up(&mut self, kind: Kind, ids: &[&str]) -> anyhow::Result<Vec<Value>> {
-        let path = path_of(kind);
+    pub async fn accounts(
+        &self,
+        kind: Kind,
+        ids: impl Iterator<Item = &str>,
+    ) -> anyhow::Result<HashMap<String, Account>> {
         let mut queries: Vec<String> = Vec::new();
-        for id in ids {
-            let parameter = format!("id={}", utf8_percent_encode(id, ESCAPED));
+        for parameter in ids.map(|id| format!("id={}", encode(id))) {
             match queries.last_mut() {
                 Some(query) if query.len() + parameter.len() < URI_BYTES_MAX => {
                     query.extend(["&", &parameter])
                 }
-                _ => queries.push(format!("{path}?{parameter}")),
+                _ => queries.push(format!("/v1/{kind}s?{parameter}")),
             }
         }
-        let mut accounts = Vec::new();
+        let mut accounts = HashMap::new();
         for query in queries {
-            let mut answer = parse(&self.ask(&Request::get(query)).await?)?;
-            accounts.append(answer.get_mut("data").and_then(Value::as_array_mut).context(NOT_KASSA)?);
+            let page: Page<Account> = parse(&self.ask(Request::get(query)).await?)?;
+            accounts.extend(page.data.into_iter().map(|account| (account.id.clone(), account)));
         }
         Ok(accounts)
     }
 
     /// Fetches a page of the list of all items or customers. `cursor` comes from the page before.
-    pub async fn page(&mut self, kind: Kind, cursor: Option<&str>) -> anyhow::Result<Page> {
-        let query = page_query(path_of(kind), PAGE_MAX, cursor);
-        let answer = parse(&self.ask(&Request::get(query)).await?)?;
-        let account = |found: &Value| Account::with_id(kind, found);
-        Ok(Page {
-            accounts: list(&answer["data"])?.iter().map(account).collect::<anyhow::Result<_>>()?,
-            cursor: answer["cursor"].as_str().map(str::to_owned),
-        })
+    pub async fn list(
+        &self,
+        kind: Kind,
+        limit: usize,
+        cursor: Option<&str>,
+    ) -> anyhow::Result<Page<Account>> {
+        self.page(&format!("/v1/{kind}s?"), limit, cursor).await
     }
 
-    /// Whether the cluster has reached level 3, which currencies and locations need.
-    ///
-    /// The shops' port does not report the cluster level, so this sends a query with `available_below`, which needs level 3 too.
-    /// A cluster at a lower level answers 409, and a pod of release 0.2.0 answers 400.
-    pub async fn has_level_3(&mut self) -> anyhow::Result<bool> {
-        let answer = self.ask(&Request::get("/v1/items?available_below=1&limit=1".to_owned())).await?;
-        if matches!(answer.status, 400 | 409) { Ok(false) } else { parse(&answer).map(|_| true) }
+    /// The entry of an account's adjustment. `None` if there is no such adjustment.
+    pub async fn adjustment(&self, kind: Kind, account: &str, id: &str) -> anyhow::Result<Option<Entry>> {
+        let path = format!("/v1/{kind}s/{}/adjustments/{}", encode(account), encode(id));
+        let answer = self.ask(Request::get(path)).await?;
+        if answer.status == 404 { Ok(None) } else { parse(&answer).map(Some) }
     }
 
-    /// Fetches the amount by which the adjustment `id` changed an item's stock or a customer's balance. `None` if there
-    /// is no such adjustment.
-    pub async fn adjustment(
-        &mut self,
-        path: &str,
-        account: &str,
-        id: &str,
-    ) -> anyhow::Result<Option<String>> {
-        let answer = self.ask(&Request::get(adjustment_path(path, account, id))).await?;
-        if answer.status == 404 {
-            return Ok(None);
-        }
-        let entry = parse(&answer)?;
-        text(&entry[if entry["currency"].is_null() { "delta" } else { "currency_delta" }]).map(Some)
-    }
-
-    /// Whether an item's empty unnamed location lost its last units by a sale or an adjustment, and not by a transfer.
-    /// False if the item's newest entries show no units at that location.
-    pub async fn has_run_out(&mut self, sku: &str) -> anyhow::Result<bool> {
-        let Some(entry) = self.last_stock_change(sku).await? else { return Ok(false) };
-        let Some(id) = entry["adjustment"].as_str() else { return Ok(true) };
-        // An entry does not say whether it is part of a transfer. But a transfer's id leads to the receiving location's
-        // entry, which has the opposite delta.
-        let delta = self.adjustment(path_of(Kind::Items), sku, id).await?;
-        Ok(delta.is_some_and(|delta| entry["delta"] == delta))
-    }
-
-    /// The newest entry within [`ENTRY_PAGES`] that changed the units on hand at an item's unnamed location.
-    async fn last_stock_change(&mut self, sku: &str) -> anyhow::Result<Option<Value>> {
-        let path = format!("{}/{}/entries", path_of(Kind::Items), utf8_percent_encode(sku, ESCAPED));
-        let mut page = Value::Null;
-        for limit in ENTRY_PAGES {
-            let query = page_query(&path, limit, page["cursor"].as_str());
-            page = parse(&self.ask(&Request::get(query)).await?)?;
-            let change = list(&page["data"])?.iter().find(|entry| entry["delta"] != "0");
-            if change.is_some() || page["has_more"] != true {
-                return Ok(change.cloned());
+    /// Calls `each` with the entries of an item's location, newest first, until it returns `false`.
+    pub async fn each_entry(
+        &self,
+        sku: &str,
+        location: Option<&str>,
+        mut each: impl FnMut(Entry) -> anyhow::Result<bool>,
+    ) -> anyhow::Result<()> {
+        let location = location.map(|it| format!("location={}&", encode(it))).unwrap_or_default();
+        let (path, mut limit, mut cursor) =
+            (format!("/v1/items/{}/entries?{location}", encode(sku)), FIRST_ENTRIES, None);
+        loop {
+            let page = self.page(&path, limit, cursor.as_deref()).await?;
+            for entry in page.data {
+                if !each(entry)? {
+                    return Ok(());
+                }
+            }
+            (limit, cursor) = (PAGE_MAX.min(10 * limit), page.cursor);
+            if cursor.is_none() {
+                return Ok(());
             }
         }
-        Ok(None)
     }
 
-    /// Sends one adjustment. Returns the refusal, or `None` on success.
-    pub async fn adjust(
-        &mut self,
-        path: &str,
-        account: &str,
-        id: &str,
-        body: &Value,
-    ) -> anyhow::Result<Option<Refusal>> {
-        let path = adjustment_path(path, account, id);
-        let answer =
-            self.ask(&Request { method: "PUT", path, key: None, body: Some(body.to_string()) }).await?;
-        if !matches!(answer.status, 400 | 404 | 409) {
-            return parse(&answer).map(|_| None);
+    /// Whether entries from this time on were trimmed from the ledger.
+    pub async fn is_trimmed(&self, time: Timestamp) -> anyhow::Result<bool> {
+        for part in 0..FEED_PARTS {
+            let path = format!("/v1/events?from={time}&part={part}/{FEED_PARTS}&");
+            if self.page::<IgnoredAny>(&path, 1, None).await?.truncated {
+                return Ok(true);
+            }
         }
-        let problem = serde_json::from_str(&answer.body).ok().context(NOT_KASSA)?;
-        Refusal::new(account.to_owned(), &problem).map(Some)
+        Ok(false)
+    }
+
+    /// The cluster's level, as far as it matters to an import. The shops' port tells it only by refusing newer queries.
+    pub async fn level(&self) -> anyhow::Result<Level> {
+        for (level, query) in
+            [(Level::CORRECTIONS, "orders?order=oldest"), (Level::COMMERCE, "items?available_below=1")]
+        {
+            let answer = self.ask(Request::get(format!("/v1/{query}&limit=1"))).await?;
+            if answer.status != 409 {
+                return parse(&answer).map(|IgnoredAny| level);
+            }
+        }
+        Ok(Level::LEDGER)
+    }
+
+    /// `path` ends in `?` or `&`.
+    async fn page<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        limit: usize,
+        cursor: Option<&str>,
+    ) -> anyhow::Result<Page<T>> {
+        let cursor = cursor.map(|it| format!("&cursor={}", encode(it))).unwrap_or_default();
+        parse(&self.ask(Request::get(format!("{path}limit={limit}{cursor}"))).await?)
     }
 
     /// Repeats the same request, with the same idempotency key, until an answer is final.
-    async fn ask(&mut self, request: &Request) -> anyhow::Result<Reply> {
-        let answer = self.repeater.ask(request).await;
+    async fn ask(&self, request: Request) -> anyhow::Result<Reply> {
+        let number = self.requests.replace(self.requests.get() + 1);
+        let mut repeater =
+            self.idle.borrow_mut().pop().unwrap_or_else(|| Repeater::new(&self.targets, number, POLICY));
+        let answer = repeater.ask(&request).await;
+        self.idle.borrow_mut().push(repeater);
         answer
             .map_err(|why| anyhow!("the cluster has taken no request for {} s: {why}", REPEAT_FOR.as_secs()))
     }
 }
 
-pub const fn path_of(kind: Kind) -> &'static str {
-    match kind {
-        Kind::Items => "/v1/items",
-        Kind::Customers => "/v1/customers",
-    }
+pub const NOT_KASSA: &str = "the answer is not that of a kassa cluster; check --url";
+
+fn encode(text: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(text, ESCAPED)
 }
 
-fn page_query(path: &str, limit: usize, cursor: Option<&str>) -> String {
-    let cursor = cursor.map(|it| format!("&cursor={}", utf8_percent_encode(it, ESCAPED))).unwrap_or_default();
-    format!("{path}?limit={limit}{cursor}")
-}
-
-fn adjustment_path(path: &str, account: &str, id: &str) -> String {
-    let [account, id] = [account, id].map(|it| utf8_percent_encode(it, ESCAPED));
-    format!("{path}/{account}/adjustments/{id}")
-}
-
-/// Whether an amount in the cluster's answer equals `amount`. The two are compared as text, because a balance may have
-/// more digits than [`Money::parse`] accepts.
-pub fn is_amount(answered: &str, amount: Money) -> bool {
-    answered == amount.to_string()
-}
-
-const NOT_KASSA: &str = "the answer is not that of a kassa cluster; check --url";
-
-fn parse(answer: &Reply) -> anyhow::Result<Value> {
+fn parse<T: DeserializeOwned>(answer: &Reply) -> anyhow::Result<T> {
     if answer.status != 200 {
         bail!("the cluster answered {}: {}", answer.status, answer.detail());
     }
     serde_json::from_str(&answer.body).ok().context(NOT_KASSA)
-}
-
-fn list(value: &Value) -> anyhow::Result<&Vec<Value>> {
-    value.as_array().context(NOT_KASSA)
-}
-
-fn text(value: &Value) -> anyhow::Result<String> {
-    value.as_str().map(str::to_owned).context(NOT_KASSA)
 }

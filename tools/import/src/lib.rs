@@ -1,78 +1,58 @@
 //! `kassa import`: items or customers from a CSV file into a running cluster.
 //!
-//! The file is read several times: to check all of it, to compare it with the cluster, and to send it. Only hashes of ids stay
-//! in memory. With `--skip-bad-rows`, an extra pass lists the bad rows, since some faults are known only after the whole file
-//! is read.
+//! The import does what the file means, or nothing: a doubt ends in the right value, or in a wrong row whose error names the
+//! cause and the way on. A note remains only where kassa errs towards selling less, or has no use for a column.
 //!
 //! # Layout
-//! `source` opens the file, `encoding` turns its bytes into text, and `records` splits the text into cells. `header` finds the
-//! `column`s, with `inventory` for Shopify's inventory export. `rows` reads each row, with `id`, `handles`, `name`, `spelling`, `number`, `currency` and
-//! `scope` for its cells, and `shop` for the further columns of Shopify and WooCommerce. `quotes` finds the rows whose values a stray quote has moved. `repeats` compares and groups the rows of one
-//! id. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
-//! `legacy` decides whether currencies and locations are ignored, as in release 0.2.0.
-//! `preflight` refuses rows that would duplicate something in the cluster, of which `catalog` has a summary.
-//! `edits` names the edits in an export of kassa that are not imported.
-//! `send` hands each `batch` of rows to `items` or `customers`, which write them through `client`.
+//! | module | job |
+//! |---|---|
+//! | `read` | turns the file into rows, without a cluster |
+//! | `plan` | compares the rows with the cluster, and gives changes or errors |
+//! | `apply` | sends the changes |
+//! | `options`, `row` | the flags, and what a row asks for |
+//! | `client`, `account` | the requests, and their answers |
+//! | `report`, `summary`, `print` | what the user is told |
+//! | `currency`, `spelling` | the rules for codes and ids that several stages share |
 
-mod batch;
-mod catalog;
+mod account;
+mod apply;
 mod client;
-mod column;
 mod currency;
-mod customers;
-mod edits;
-mod encoding;
-mod fault;
-mod file;
-mod handles;
-mod header;
-mod id;
-mod inventory;
-mod items;
-mod legacy;
-mod name;
-mod notes;
-mod number;
 mod options;
-mod preflight;
-mod quotes;
-mod records;
-mod repeats;
+mod plan;
+mod print;
+mod read;
+mod report;
 mod row;
-mod rows;
-mod scope;
-mod send;
-mod shop;
-mod source;
 mod spelling;
+mod summary;
 
-pub use fault::{Fault, Faults};
-pub use file::read;
-pub use header::Kind;
 pub use options::Options;
+pub use read::{Source, Table};
+pub use report::Severity;
 pub use row::Row;
 
 use clap::Args;
-use fault::counted;
-use file::{Checked, Rejection};
+use client::Client;
+use jiff::Timestamp;
 use kassa_client::{place, repeat};
 use kassa_contract::v1::check_id;
 use kassa_terminal::exit::say;
 use kassa_terminal::fail::{self, Exit};
-use kassa_terminal::print;
-use serde_json::json;
-use source::Source;
+use plan::{Change, Planner, Purpose};
+use report::{Report, counted};
 use std::path::PathBuf;
+use summary::{Outcome, Summary};
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
   kassa import products.csv --dry-run --print
-  kassa import products.csv --id opening-stock --currency EUR --column name=Title
-  kassa import stocktake.csv --id march-count --location berlin
+  kassa import products.csv --id opening-stock --currency EUR
+  kassa import stocktake.csv --id march-count --location berlin --counted-at \"2026-03-01 18:00\"
   kassa import wallets.csv --id old-shop --column customer=Email --column balance=Credit
 
-Items have the columns sku, and price or stock or both. Customers have customer and optionally balance. The exports of
+Items have the columns sku, and price, stock, name or for_sale. Customers have customer and optionally balance. The exports of
 Shopify, WooCommerce and kassa are read as they are. If any row is wrong, nothing is imported, unless --skip-bad-rows is given.
 After an interruption, the same command finishes the work and doubles nothing. With tokens, KASSA_TOKEN needs the right `shop`.")]
 pub struct ImportArgs {
@@ -81,12 +61,15 @@ pub struct ImportArgs {
     /// The name of this import. Each count and balance takes effect once under one name
     #[arg(long, value_name = "NAME", required_unless_present = "dry_run", value_parser = parse_name)]
     id: Option<String>,
-    /// Only check the file. This needs no cluster
+    /// Only check the file. With --url or --data, also compare it with the cluster
     #[arg(long)]
     dry_run: bool,
-    /// With --dry-run: print each row as it was understood, as JSON Lines
+    /// With --dry-run: print each row as it was understood, and the values that it would replace, as JSON Lines
     #[arg(long, requires = "dry_run")]
     print: bool,
+    /// When the counts were true, such as "2026-03-01 18:00". Later sales and shipments then stay
+    #[arg(long, value_name = "TIME")]
+    pub counted_at: Option<String>,
     #[command(flatten)]
     options: Options,
     /// Where the cluster is; may be given several times [default: the one in ./kassa-data, else port 8000]
@@ -97,95 +80,161 @@ pub struct ImportArgs {
     data: Option<PathBuf>,
 }
 
-/// Checks that an import's name (`--id`) is a valid id. Each row's stock or balance is sent as an adjustment with this
-/// name as its id.
+/// An import's name is the id of its adjustments.
 fn parse_name(name: &str) -> Result<String, String> {
     check_id(name).map(|()| name.to_owned()).map_err(|why| format!("it {why}"))
 }
 
-/// Runs `kassa import`. Returns [`Exit::Wrong`] if the file has a fault, or if a row or its stock count was not
-/// imported.
+/// Runs `kassa import`. `counted_at` is the time that the flag's text means. Returns [`Exit::Wrong`] if the file is refused, or
+/// if a row is skipped or reported.
 ///
 /// # Errors
-/// If the file cannot be opened, or the cluster does not take the rows.
-pub fn run(args: &ImportArgs) -> anyhow::Result<Exit> {
-    let path = args.file.display();
-    let mut source =
-        Source::open(&args.file).map_err(|error| fail::usage(format!("{path} cannot be read: {error}")))?;
-    let options = legacy::settle_options(args, &mut source)?;
-    let mut file = match Checked::new(source, &options, |fault| say(&format!("skipped {fault}"))) {
-        Ok(file) => file,
-        Err(rejection) => return Ok(reject(args, &rejection)),
-    };
-    file.notes.iter().for_each(|note| say(note));
-    match &args.id {
-        Some(name) if !args.dry_run => import(args, name, &options, &mut file),
-        _ => dry_run(args, &mut file),
+/// If the file cannot be opened, `counted_at` cannot be used, or the cluster does not take the rows.
+pub fn run(args: &ImportArgs, counted_at: Option<Timestamp>) -> anyhow::Result<Exit> {
+    if counted_at > Some(Timestamp::now()) {
+        return Err(fail::usage("--counted-at is in the future; check the time and its zone").into());
     }
+    let path = args.file.display();
+    let source =
+        Source::open(&args.file).map_err(|error| fail::usage(format!("{path} cannot be read: {error}")))?;
+    let table = match Table::read(source, &args.options) {
+        Ok(table) => table,
+        Err(error) => return Ok(refuse(&[error.to_string()], &format!("{path} cannot be used"))),
+    };
+    if counted_at.is_some() && !table.header().has_counts() {
+        return Err(
+            fail::usage(format!("--counted-at needs counts, but {path} has no column of stock")).into()
+        );
+    } else if let Some(exit) = refuse_wrong_rows(args, &table.report, table.accounts > 0) {
+        return Ok(exit);
+    }
+    say_all(table.describe());
+    say_all(table.report.short_listing(Severity::Note));
+    say_left_out(&table.report);
+    if table.accounts == 0 {
+        return Ok(refuse(&[], &format!("no {} follows the header of {path}", table.header().kind)));
+    } else if args.dry_run && args.url.is_empty() && args.data.is_none() {
+        return show_rows(args, &table);
+    }
+    let targets = place::shop(&args.url, args.data.as_deref())?;
+    kassa_client::runtime()?.block_on(async {
+        repeat::reach(&targets).await?;
+        plan_and_apply(args, &table, &Client::new(targets), counted_at).await
+    })
 }
 
-fn reject(args: &ImportArgs, Rejection { faults, has_good_rows }: &Rejection) -> Exit {
-    faults.first().iter().for_each(|fault| say(&fault.to_string()));
-    let (path, shown) = (args.file.display(), faults.first().len() as u64);
-    let rest = if faults.count() > shown { format!(", of which {shown} are shown") } else { String::new() };
-    let advice = if *has_good_rows { "; --skip-bad-rows imports the other rows" } else { "" };
-    say(&format!("nothing was imported: {path} has {}{rest}{advice}", counted(faults.count(), "fault")));
+/// A dry run without a cluster.
+fn show_rows(args: &ImportArgs, table: &Table) -> anyhow::Result<Exit> {
+    let (kind, bad_rows) = (table.header().kind, table.report.rows(Severity::Wrong));
+    for rows in table.rows_by_id().take(if args.print { usize::MAX } else { 0 }) {
+        rows?.iter().for_each(|row| print::row(kind, row, None));
+        if kassa_terminal::print::is_closed() {
+            break;
+        }
+    }
+    let faults = if bad_rows == 0 { "no fault".to_owned() } else { counted(bad_rows, "bad row") };
+    conclude(args, &format!("the file has {} and {faults}", counted(table.accounts, &kind.to_string())));
+    Ok(if bad_rows == 0 { Exit::Done } else { Exit::Wrong })
+}
+
+async fn plan_and_apply(
+    args: &ImportArgs,
+    table: &Table<'_>,
+    client: &Client,
+    counted_at: Option<Timestamp>,
+) -> anyhow::Result<Exit> {
+    let stopped = |error| fail::impossible(format!("{error}\nnothing was imported"));
+    if let Some(time) = counted_at
+        && client.is_trimmed(time).await.map_err(stopped)?
+    {
+        return Err(fail::usage(
+            "--counted-at is in trimmed history, so the later changes are unknown; count again",
+        )
+        .into());
+    }
+    let name = args.id.as_deref().unwrap_or_default();
+    let planner = Planner::new(table, client, name, counted_at).await.map_err(stopped)?;
+    let (mut summary, has_outdated_values) = check(args, &planner).await.map_err(stopped)?;
+    let unread = table.report.rows(Severity::Wrong);
+    if let Some(exit) = refuse_wrong_rows(args, &summary.report, summary.has_imported_any()) {
+        return Ok(exit);
+    }
+    let notes = summary.report.short_listing(Severity::Note);
+    if has_outdated_values && !table.has_edits && unread == 0 && !args.options.overwrite {
+        let why = "the export has no edit, but differs from the shop; to set its values anyway, give --overwrite for prices, \
+                   names and for_sale, or --force-counts for counts. No import changes a balance";
+        return Ok(refuse(&notes, why));
+    }
+    say_all(notes);
+    let mut applied = Ok(());
+    if !args.dry_run {
+        summary = Summary::default();
+        applied = apply::run(&planner, &mut summary).await;
+    }
+    say_left_out(&summary.report);
+    applied?;
+    conclude(args, &summary.line(planner.kind(), unread));
+    let left_out = unread + summary.report.rows(Severity::Wrong) + summary.report.rows(Severity::Reported);
+    Ok(if left_out == 0 { Exit::Done } else { Exit::Wrong })
+}
+
+/// Plans the whole file without writing. Also returns whether an unedited value of an export differs from the shop's.
+async fn check(args: &ImportArgs, planner: &Planner<'_>) -> anyhow::Result<(Summary, bool)> {
+    planner.purpose.set(if args.dry_run { Purpose::DryRun } else { Purpose::Check });
+    let (mut summary, mut has_outdated_values) = (Summary::default(), false);
+    let mut progress = kassa_client::progress::show("comparing");
+    let add = |changes: Vec<Change>| {
+        for change in changes {
+            change
+                .rows
+                .iter()
+                .filter(|_| args.print)
+                .for_each(|row| print::row(planner.kind(), row, Some(&change)));
+            has_outdated_values |= change.writes.has_outdated_values;
+            let (is_new, is_changed, mut writes) =
+                (change.before.is_none(), change.has_effect(), change.writes);
+            writes.messages.extend(writes.adjustments.into_iter().filter_map(|it| it.shortfall));
+            let counted_before = writes.counted_before.len() as u64;
+            summary.add(Outcome {
+                is_imported: writes.has_rows,
+                is_new,
+                is_changed,
+                counted_before,
+                messages: writes.messages,
+            });
+        }
+        progress(summary.seen, planner.table.accounts);
+    };
+    planner.each_batch(async |changes| Ok(changes), add).await?;
+    Ok((summary, has_outdated_values))
+}
+
+/// Ends the import if a row is wrong, unless `--skip-bad-rows` can import others.
+fn refuse_wrong_rows(args: &ImportArgs, report: &Report, has_right_rows: bool) -> Option<Exit> {
+    let wrong = report.rows(Severity::Wrong);
+    let advice = if has_right_rows { "; --skip-bad-rows imports the other rows" } else { "" };
+    let why = format!("{} has {}{advice}", args.file.display(), counted(wrong, "bad row"));
+    (wrong > 0 && !(args.options.skip_bad_rows && has_right_rows))
+        .then(|| refuse(&report.short_listing(Severity::Wrong), &why))
+}
+
+fn refuse(lines: &[String], why: &str) -> Exit {
+    lines.iter().for_each(|line| say(line));
+    say(&format!("nothing was imported: {why}"));
     Exit::Wrong
 }
 
-/// The failure of an import that stops before its first write.
-fn stopped(error: impl std::fmt::Display) -> fail::Failure {
-    fail::impossible(format!("{error}\nnothing was imported"))
+fn say_left_out(report: &Report) {
+    say_all(report.full_listing(Severity::Wrong).iter().map(|line| format!("skipped {line}")));
+    say_all(report.full_listing(Severity::Reported));
 }
 
-fn dry_run(args: &ImportArgs, file: &mut Checked<Source>) -> anyhow::Result<Exit> {
-    file.dry_run_notes.iter().for_each(|note| say(note));
-    let kind = file.kind();
-    let (bad_rows, exit) = match file.bad_rows {
-        0 => ("no fault".to_owned(), Exit::Done),
-        count => (counted(count, "bad row"), Exit::Wrong),
-    };
-    let summary =
-        format!("the file has {} and {bad_rows}; nothing was imported", counted(file.count, kind.noun()));
-    if !args.print {
-        print::line(&summary);
-        return Ok(exit);
-    }
-    for row in file.rows()?.take_while(|_| !print::is_closed()) {
-        let Row { id, amount, currency, stock, location, name, .. } = row?;
-        let name = name.map(|it| format!(r#","name":{}"#, json!(it))).unwrap_or_default();
-        let currency = currency.map(|it| format!(r#","currency":"{it}""#)).unwrap_or_default();
-        let location = location.map(|it| format!(r#","location":{}"#, json!(it))).unwrap_or_default();
-        let (id, amount, stock) = (json!(id), json!(amount.map(|it| it.to_string())), json!(stock));
-        print::line(&match kind {
-            Kind::Items => {
-                format!(r#"{{"sku":{id},"price":{amount}{currency},"stock":{stock}{location}{name}}}"#)
-            }
-            Kind::Customers => format!(r#"{{"customer":{id},"balance":{amount}{currency}}}"#),
-        });
-    }
-    say(&summary);
-    Ok(exit)
+fn say_all(lines: impl IntoIterator<Item = String>) {
+    lines.into_iter().for_each(|line| say(&line));
 }
 
-fn import(
-    args: &ImportArgs,
-    name: &str,
-    options: &Options,
-    file: &mut Checked<Source>,
-) -> anyhow::Result<Exit> {
-    let targets = place::shop(&args.url, args.data.as_deref())?;
-    let (import, count) = (batch::Import { kind: file.kind(), name: name.to_owned() }, file.count);
-    let runtime = kassa_client::runtime()?;
-    runtime.block_on(repeat::reach(&targets))?;
-    if let Some(rejection) =
-        runtime.block_on(preflight::check(&import, options, &targets, file)).map_err(stopped)?
-    {
-        return Ok(reject(args, &rejection));
-    }
-    let unused_edits = runtime.block_on(edits::find_unused(options, &targets, file)).map_err(stopped)?;
-    unused_edits.iter().for_each(|line| say(line));
-    let tally = runtime.block_on(import.send(&targets, file.groups()?, count))?;
-    print::line(&tally.summary(import.kind, file.bad_rows));
-    Ok(if tally.is_complete() && file.bad_rows == 0 { Exit::Done } else { Exit::Wrong })
+/// Prints the last line. With `--print`, standard output is only for the rows.
+fn conclude(args: &ImportArgs, summary: &str) {
+    let line = format!("{summary}{}", if args.dry_run { "; nothing was imported" } else { "" });
+    if args.print { say(&line) } else { kassa_terminal::print::line(&line) }
 }

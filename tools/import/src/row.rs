@@ -1,23 +1,122 @@
-//! What one row of a file asks for.
+//! What one row of a file asks for. `read` makes rows, and `plan` compares them with the cluster.
 
+use crate::report::{Message, Severity, Text, quote};
 use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
 
-/// An item or a customer, in one currency and at one location.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Whether a file lists items or customers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+pub enum Kind {
+    #[strum(to_string = "item")]
+    Items,
+    #[strum(to_string = "customer")]
+    Customers,
+}
+
+/// An item or a customer, in one currency and at one location. A value that is `None` stays as it is.
+#[derive(Clone, Debug, Default)]
 pub struct Row {
-    /// The row's number as a spreadsheet shows it, counted from 1.
     pub number: u64,
     pub id: String,
-    /// An item's price, or a customer's balance. `None` if the file gives none.
-    pub amount: Option<Money>,
+    /// An item's price, or a customer's balance.
+    pub amount: Option<Wanted<Money>>,
     /// The currency of `amount`. `None` is the unnamed currency.
     pub currency: Option<Currency>,
-    pub stock: Option<u64>,
+    pub stock: Option<Wanted<u64>>,
     /// The location of `stock`. `None` is the unnamed location.
     pub location: Option<String>,
-    /// The item's version when `kassa export` wrote the row. If the item has changed since, `stock` is not imported.
+    /// The empty name removes an item's name.
+    pub name: Option<Wanted<String>>,
+    pub for_sale: Option<Wanted<bool>>,
+    /// The version of the item or location at which `stock` was true.
     pub version: Option<u64>,
-    /// An item's name. `None` leaves the name as it is.
-    pub name: Option<String>,
+    /// `None` unless `kassa export` wrote the row.
+    pub export: Option<Exported>,
+    /// Shopify or WooCommerce does not sell the product.
+    pub is_draft: bool,
+    /// The row is ignored if its item does not exist.
+    pub is_optional: bool,
+    /// The id that an earlier import may have given to this variant of Shopify.
+    pub other_id: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Wanted<T> {
+    pub value: T,
+    pub origin: Origin<T>,
+}
+
+/// Where a value comes from, which decides whether it replaces the shop's value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Origin<T> {
+    /// The value replaces the shop's.
+    Stated,
+    /// The value must not replace the shop's unasked: a name, or `true` for `for_sale`.
+    Offered,
+    /// The value is as `kassa export` wrote it.
+    Unedited,
+    /// The user has edited an export, which had this value.
+    Edited(Option<T>),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Exported {
+    /// The id matches its `id_check`.
+    pub is_checked: bool,
+    /// The export says that the item has a price in the unnamed currency.
+    pub has_price: bool,
+    /// The held and committed units among `stock`.
+    pub promised: u64,
+}
+
+impl<T: PartialEq> Wanted<T> {
+    pub const fn stated(value: T) -> Self {
+        Self { value, origin: Origin::Stated }
+    }
+
+    pub const fn offered(value: T) -> Self {
+        Self { value, origin: Origin::Offered }
+    }
+
+    /// A value of an export, whose copy has the value `exported`.
+    pub fn beside(value: T, exported: Option<T>) -> Self {
+        let origin =
+            if exported.as_ref() == Some(&value) { Origin::Unedited } else { Origin::Edited(exported) };
+        Self { value, origin }
+    }
+
+    pub const fn is_edited(&self) -> bool {
+        matches!(self.origin, Origin::Edited(_))
+    }
+
+    pub fn is_unedited(&self) -> bool {
+        self.origin == Origin::Unedited
+    }
+}
+
+impl Row {
+    pub fn money(&self) -> Option<Money> {
+        self.amount.as_ref().map(|it| it.value)
+    }
+
+    pub fn count(&self) -> Option<u64> {
+        self.stock.as_ref().map(|it| it.value)
+    }
+
+    /// Whether the row counts this location.
+    pub fn counts(&self, location: Option<&str>) -> bool {
+        self.stock.is_some() && self.location.as_deref() == location
+    }
+
+    pub fn has_only_unedited_values(&self) -> bool {
+        self.amount.as_ref().is_none_or(Wanted::is_unedited)
+            && self.stock.as_ref().is_none_or(Wanted::is_unedited)
+            && self.name.as_ref().is_none_or(Wanted::is_unedited)
+            && self.for_sale.as_ref().is_none_or(Wanted::is_unedited)
+    }
+
+    /// A message that begins with the row's id.
+    pub fn message(&self, severity: Severity, text: impl Into<Text>) -> Message {
+        Message::new(severity, self.number, text).with(quote(&self.id))
+    }
 }

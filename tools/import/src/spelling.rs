@@ -1,23 +1,21 @@
 //! Repairs or detects the damage that programs and people do to an id's spelling. Ids are compared as bytes and accounts are
 //! never deleted, so a misread id would stay for good.
 
-use encoding_rs::WINDOWS_1252;
 use kassa_contract::money::Money;
-use std::collections::HashMap;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::compose;
-use xxhash_rust::xxh3::xxh3_64;
 
 const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "grand total", "sum", "summe", "gesamt", "totaal", "totale"];
 const SPREADSHEET_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!"];
-/// The message for text that fails [`is_western`].
-pub const MAY_BE_MISREAD: &str = "may be misread, since the file is not Unicode; save it as UTF-8, or name its encoding as in --encoding windows-1252";
 
 /// Undoes two changes that programs make to an id. Unwraps `="007"`, which keeps leading zeros in Excel, and joins
 /// letters with the accents that macOS writes as separate characters.
 pub fn restore(cell: &str) -> String {
     let cell = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"')).unwrap_or(cell);
+    if cell.is_ascii() {
+        return cell.to_owned();
+    }
     let mut id = String::with_capacity(cell.len());
     for c in cell.chars() {
         let is_accent = matches!(c, '\u{300}'..='\u{36f}');
@@ -61,29 +59,14 @@ pub fn fold(id: &str) -> String {
     folded
 }
 
-pub fn differ_only_in_case(a: &str, b: &str) -> bool {
-    a != b && lowercase(a) == lowercase(b)
-}
-
 /// Unlike [`str::to_lowercase`], maps a letter alike wherever it stands, as [`fold`] does.
-fn lowercase(id: &str) -> String {
+pub fn lowercase(id: &str) -> String {
     if id.is_ascii() { id.to_ascii_lowercase() } else { id.chars().flat_map(char::to_lowercase).collect() }
 }
 
-/// Looks for a *case pair*: two ids that differ only in letter case, such as `85123A` and `85123a`. A shop that has one such
-/// pair tells its ids apart by their case.
-#[derive(Default)]
-pub struct CasePairFinder {
-    /// The hash of each id's first spelling, by the hash of the id in lower case.
-    spellings: HashMap<u64, u64>,
-}
-
-impl CasePairFinder {
-    /// Records an id, and returns whether it makes a pair with an earlier one.
-    pub fn completes_pair(&mut self, id: &str) -> bool {
-        let spelling = xxh3_64(id.as_bytes());
-        *self.spellings.entry(xxh3_64(lowercase(id).as_bytes())).or_insert(spelling) != spelling
-    }
+/// Replaces each run of spaces and line breaks in a name by one space.
+pub fn one_line(name: &str) -> String {
+    restore(&name.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 /// Returns a message if a valid id looks like something else, such as a row of totals or a comment.
@@ -105,7 +88,6 @@ pub fn stray_cell(id: &str) -> Option<&'static str> {
 pub fn hidden_character(id: &str) -> Option<&'static str> {
     id.chars().find_map(|c| match c {
         ' ' | '\u{3000}' => None,
-        '\u{fffd}' => Some("has a damaged character; type it again or give the right --encoding"),
         '\u{ad}' | '\u{200b}' | '\u{feff}' => Some("has an invisible character; type it again"),
         '\u{300}'..='\u{36f}' | '\u{1160}'..='\u{11ff}' | '\u{3099}' | '\u{309a}' => {
             Some("has an accent or a syllable in several characters; save the file in Unicode's form NFC")
@@ -119,16 +101,4 @@ fn is_rounded_number(id: &str) -> bool {
     id.split_once("E+").is_some_and(|(mantissa, exponent)| {
         mantissa.replace(',', ".").parse::<f64>().is_ok() && exponent.parse::<u8>().is_ok()
     })
-}
-
-/// Whether an id that was decoded as Windows-1252 looks like Western text, so that the encoding is probably right. A
-/// wrong encoding shows as long runs of accented letters (other scripts), as rare signs (other code pages), or as pairs
-/// such as `Ã©` (UTF-8).
-pub fn is_western(id: &str) -> bool {
-    let is_usual = |c| matches!(c, ' '..='ÿ') || "€–—’™œŒšŠ".contains(c);
-    id.is_ascii()
-        || (id.chars().all(is_usual)
-            && id.split(|c: char| c.is_ascii()).all(|run| run.chars().count() <= 2)
-            && id.contains(|c: char| c.is_ascii())
-            && std::str::from_utf8(&WINDOWS_1252.encode(id).0).is_err())
 }

@@ -75,9 +75,8 @@ pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyh
         )
         .into());
     }
-    let items = [csv::ITEMS, rows::ITEMS_ADDED].concat();
     let (modules, header): (&[Module], _) = match table {
-        Table::Items => (&[Module::Stock], &items[..]),
+        Table::Items => (&[Module::Stock], csv::ITEMS),
         Table::Customers => (&[Module::Payment], csv::CUSTOMERS),
         Table::Orders => (&[Module::Payment], rows::ORDERS),
         Table::Entries => (&[Module::Stock, Module::Payment], rows::ENTRIES),

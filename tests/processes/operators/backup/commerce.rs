@@ -119,19 +119,19 @@ fn check_exports(shop: &Shop) {
     let tables =
         ["items", "prices", "locations", "balances", "shipments", "orders"].map(|name| shop.table(name));
     expect_test::expect![[r#"
-        sku,price,available,reserved,held,on_hand,version,id_check,committed,for_sale,has_price,name
-        COAT,,0,0,0,0,2,x6435414c,0,true,false,
-        MUG,1,999,0,0,999,4,x96d8bcba,0,false,true,
+        sku,price,available,reserved,held,on_hand,version,id_check,committed,for_sale,has_price,name,named_prices,available_at_locations,on_hand_at_locations,exported_price,exported_available,exported_reserved,exported_held,exported_on_hand,exported_committed,exported_for_sale,exported_has_price,exported_name
+        COAT,,0,0,0,0,2,x6435414c,0,true,false,,EUR 20,5,8,,0,0,0,0,0,true,false,
+        MUG,1,999,0,0,999,4,x96d8bcba,0,false,true,,,0,0,1,999,0,0,999,0,false,true,
 
-        sku,currency,price,id_check
-        COAT,EUR,20,x6435414c
+        sku,currency,price,id_check,exported_price
+        COAT,EUR,20,x6435414c,20
 
-        sku,location,available,reserved,held,committed,on_hand,version,id_check
-        COAT,'=north,3,0,1,2,6,9,x6435414c
-        COAT,south,2,0,0,0,2,3,x6435414c
+        sku,location,available,reserved,held,committed,on_hand,version,id_check,exported_available,exported_reserved,exported_held,exported_committed,exported_on_hand
+        COAT,'=north,3,0,1,2,6,9,x6435414c,3,0,1,2,6
+        COAT,south,2,0,0,0,2,3,x6435414c,2,0,0,0,2
 
-        customer,currency,balance,id_check
-        ann,EUR,30,x482c8948
+        customer,currency,balance,id_check,exported_balance
+        ann,EUR,30,x482c8948,30
 
         time,customer,order,shipment,reference,line,sku,location,quantity,voided_quantity
         TIME,ann,new,s,'@post,0,COAT,'=north,1,0

@@ -1,8 +1,8 @@
-//! An edit in an export of kassa is imported, or named as unused.
+//! An import of kassa's own export applies the edits, and only those.
 
-use super::{Shop, sell};
-
-const BOTH_ITEMS: &str = "imported 2 items (0 new)";
+use super::{Shop, proxy_with, put, sell};
+use serde_json::json;
+use std::sync::Once;
 
 impl Shop {
     /// A shop with a mug, of which one unit is held, and a recalled lamp that has only a price in euros and a named location.
@@ -19,14 +19,6 @@ impl Shop {
         sell(shop.port(), "sold", "MUG");
         shop
     }
-
-    /// The lines about columns, of an import that must succeed.
-    #[track_caller]
-    fn unused(&self, name: &str, file: &str) -> String {
-        let (code, _, said) = self.import_at(self.port(), name, file);
-        assert_eq!(code, 0, "{said}");
-        said.lines().filter_map(|line| line.strip_prefix("kassa: column ")).collect::<Vec<_>>().join("\n")
-    }
 }
 
 /// Sets one cell in the row of `id`. A column that the export lacks is added.
@@ -42,95 +34,180 @@ fn edit(export: &str, id: &str, column: &str, value: &str) -> String {
     rows.iter().map(|row| row.join(",") + "\n").collect()
 }
 
-fn delete_column(export: &str, column: &str) -> String {
-    let index = export.lines().next().unwrap().split(',').position(|name| name == column).unwrap();
+/// Deletes the columns whose names begin with `prefix`.
+fn delete_columns(export: &str, prefix: &str) -> String {
+    let names = Vec::from_iter(export.lines().next().unwrap().split(','));
     let shorten = |line: &str| {
-        let mut cells: Vec<&str> = line.split(',').collect();
-        cells.remove(index);
-        cells.join(",") + "\n"
+        let kept = line.split(',').zip(&names).filter(|(_, name)| !name.starts_with(prefix));
+        Vec::from_iter(kept.map(|(cell, _)| cell)).join(",") + "\n"
     };
     export.lines().map(shorten).collect()
 }
 
 #[test]
-fn an_edited_name_is_reported_with_the_flag_that_imports_it() {
+fn an_edited_price_name_or_for_sale_is_set_while_the_shop_sells() {
     let shop = Shop::with_mug_and_lamp();
-    let file = shop.export_csv("items").replace("Red mug", "Blue mug");
-    let said = shop.import("fix", &file, 0, BOTH_ITEMS);
-    assert!(said.contains("column \"name\" differs") && said.contains("--column name=name"), "{said}");
-    assert_eq!(shop.json("items/MUG")["name"], "=Red mug");
-
-    // The manual advises to delete this column. The lamp's row then has nothing to import.
-    let file = edit(&delete_column(&file, "on_hand"), "LAMP", "name", "Lamp");
-    assert!(shop.unused("fix", &file).contains("in 2 rows (rows 2-3)"));
-    assert_eq!(shop.unused("fix --column=name=name", &file), "");
+    let mut file = shop.export_csv("items");
+    for (id, column, value) in [
+        ("MUG", "price", "6"),
+        ("MUG", "name", "'=Blue mug"),
+        ("MUG", "for_sale", "FALSE"),
+        ("LAMP", "for_sale", "true"),
+    ] {
+        file = edit(&file, id, column, value);
+    }
+    sell(shop.port(), "later", "MUG");
+    shop.import("fix", &file, 0, "2 items: 0 new, 2 changed, 0 unchanged");
+    let mug = shop.json("items/MUG");
     assert_eq!(
-        ["MUG", "LAMP"].map(|sku| shop.json(&format!("items/{sku}"))["name"].take()),
-        ["=Blue mug", "Lamp"]
+        json!([mug["price"], mug["name"], mug["for_sale"], mug["on_hand"]]),
+        json!(["6", "=Blue mug", false, 1198])
     );
-
-    shop.refuses("fix", &delete_column(&file, "price"), "--column name=name");
-    shop.refuses(
-        "fix",
-        &file.replace("MUG,5,", "MUG,,").replace("true,true", "true,false"),
-        "--column name=name",
-    );
-    let said = shop.import("fix", "sku,price,name\nMUG,5,Mug\n", 0, "imported 1 item (0 new)");
-    assert!(said.contains("no name (--column name=name"), "{said}");
+    assert_eq!(shop.get("items/LAMP", "for_sale"), "true");
+    shop.import("fix", &file, 0, "2 items: 0 new, 0 changed, 2 unchanged");
 }
 
 #[test]
-fn each_edit_that_is_not_imported_is_reported_under_its_column() {
+fn a_newer_price_stays_unless_the_file_is_to_overwrite_it() {
+    let shop = Shop::start();
+    shop.accepts("opening --currency=EUR", "sku,price\nA,10\nB,20\nC,30\n");
+    let prices = || ["A", "B", "C"].map(|sku| shop.listing(sku)[0]["EUR"].clone());
+    let export = shop.export_csv("prices");
+    shop.put("items/B", r#"{"prices": {"EUR": "25"}}"#);
+    shop.refuses("spring", &export, "the export has no edit, but differs from the shop");
+
+    // A spreadsheet's format is no edit.
+    let file = edit(&edit(&export, "A", "price", "11"), "B", "price", "20.00");
+    shop.notes("spring", &file, "\"B\" has another price in the shop, which stays");
+    assert_eq!(prices(), ["11", "25", "30"]);
+    shop.reports(
+        "spring",
+        &edit(&file, "B", "price", "21"),
+        "keeps a price that was changed after the export",
+    );
+
+    let (pod, once) = (shop.port(), Once::new());
+    let reprice = move || once.call_once(|| put(pod, "items/C", r#"{"prices": {"EUR": "35"}}"#));
+    let (port, _) = proxy_with(pod, reprice, |_, _| None);
+    assert_eq!(shop.import_at(port, "spring", &edit(&export, "C", "price", "31")).0, 1);
+    assert_eq!(prices(), ["11", "25", "35"]);
+
+    shop.accepts("undo --overwrite", &export);
+    assert_eq!(prices(), ["10", "20", "30"]);
+    shop.put("items/B", r#"{"prices": {"EUR": "25"}}"#);
+    shop.accepts("older-release", &delete_columns(&export, "exported_"));
+    assert_eq!(prices(), ["10", "20", "30"]);
+}
+
+#[test]
+fn an_edited_count_undoes_no_sale_unless_it_is_forced() {
+    let shop = Shop::start();
+    shop.accepts("opening", "sku,price,stock\nLAMP,5,3\nMUG,2,8\n");
+    let export = shop.export_csv("items");
+    let file =
+        export.replace("LAMP,5,3,0,0,3,", "LAMP,6,3,0,0,4,").replace("MUG,2,8,0,0,8,", "MUG,3,8,0,0,9,")
+            + "POT,9,,,,4\r\n";
+    sell(shop.port(), "1", "LAMP");
+    shop.reports("count", &file, "\"LAMP\" has changed since the export, so its count is left out");
+    let items = || ["LAMP", "MUG", "POT"].map(|sku| shop.item(sku));
+    assert_eq!(items(), [["6", "2"], ["3", "9"], ["9", "4"]]);
+
+    // This import has counted the mug, so its new version is no reason to report it.
+    sell(shop.port(), "2", "MUG");
+    let summary =
+        "3 items: 0 new, 0 changed, 3 unchanged; 2 counts set before under this --id; 1 row reported";
+    shop.import("count", &file, 1, summary);
+    shop.reports("count", &delete_columns(&file, "version"), "\"LAMP\" has no version in the export");
+    assert_eq!(items(), [["6", "2"], ["3", "8"], ["9", "4"]]);
+
+    shop.accepts("count --force-counts", &file);
+    assert_eq!(items(), [["6", "4"], ["3", "8"], ["9", "4"]]);
+}
+
+#[test]
+fn a_count_at_a_location_is_guarded_by_that_location_s_version() {
+    let shop = Shop::with_mug_and_lamp();
+    let file = edit(&shop.export_csv("locations"), "LAMP", "on_hand", "9");
+    shop.accepts("count", &file);
+    shop.put("items/LAMP/adjustments/b", r#"{"delta": -1, "location": "berlin", "reason": "broken"}"#);
+    shop.accepts("count", &file);
+    shop.reports("again", &file, "has changed since the export");
+    assert_eq!(shop.listing("LAMP")[1], json!({"berlin": 8}));
+}
+
+#[test]
+fn an_edit_that_cannot_be_imported_makes_its_row_wrong() {
     let shop = Shop::with_mug_and_lamp();
     let of_units = ["available", "reserved", "held", "committed"]
         .into_iter()
         .flat_map(|column| [("items", "MUG", column, "50"), ("locations", "LAMP", column, "50")]);
-    let others = [
-        ("items", "MUG", "available", "many"),
-        ("items", "MUG", "name", ""),
-        ("items", "MUG", "for_sale", "false"),
-        ("items", "LAMP", "for_sale", "true"),
-        ("items", "MUG", "has_price", "false"),
-        ("items", "MUG", "stock", "50"),
-        ("prices", "LAMP", "name", "Lamp"),
-        ("customers", "buyer", "credit", "50"),
-    ];
-    for (number, (table, id, column, value)) in of_units.chain(others).enumerate() {
-        let file = edit(&shop.export_csv(table), id, column, value);
-        let unused = shop.unused(&format!("{number} --force-counts"), &file);
-        let is_named = unused.starts_with(&format!("\"{column}\"")) && unused.contains(" in 1 row ");
-        assert!(is_named && unused.lines().count() == 1, "{column} of {table}: {unused}");
+    for (table, id, column, value) in of_units.chain([("items", "MUG", "has_price", "false")]) {
+        let message = format!("column \"{column}\": \"{value}\" is an edit that cannot be imported");
+        shop.refuses("fix", &edit(&shop.export_csv(table), id, column, value), &message);
     }
-    assert_eq!(shop.item("MUG"), ["5", "1199"]);
+    shop.refuses("fix", &edit(&shop.export_csv("items"), "MUG", "price", ""), "the cell is empty");
+    shop.refuses(
+        "fix",
+        &edit(&shop.export_csv("customers"), "buyer", "balance", "5"),
+        "no import changes a balance",
+    );
 
-    let old = edit(&shop.export_csv("items"), "MUG", "available", "50");
-    sell(shop.port(), "later", "MUG");
-    assert!(shop.unused("old --force-counts", &old).contains("is not the sum of available"));
-    let emptied = edit(&shop.export_csv("customers"), "buyer", "balance", "");
-    let said = shop.import("emptied", &emptied, 0, "imported 0 customers (0 new); 1 existed already");
-    assert!(said.contains("no balance is changed"), "{said}");
+    // The file proves no edit in these columns.
+    for column in ["stock", "named_prices", "on_hand_at_locations"] {
+        shop.notes("fix", &edit(&shop.export_csv("items"), "MUG", column, "50"), &format!("\"{column}\""));
+    }
+    let both = edit(&edit(&shop.export_csv("items"), "MUG", "on_hand", "21"), "MUG", "available", "20");
+    shop.accepts("both", &both);
+    assert_eq!(shop.get("items/MUG", "available"), "20");
 }
 
 #[test]
-fn an_export_without_unused_edits_gets_no_warning() {
+fn an_export_that_a_spreadsheet_has_only_saved_changes_nothing() {
     let shop = Shop::with_mug_and_lamp();
-    shop.put("items/MUG", r#"{"prices": {"EUR": "6"}, "locations": ["berlin"]}"#);
+    let before = shop.export("entries");
     for table in ["items", "prices", "locations", "customers"] {
-        let name = format!("{table} --force-counts");
-        let (code, _, said) = shop.import_at(shop.port(), &name, &shop.export_csv(table));
-        let is_description = |line: &str| line.contains("reading") || line.contains("the counts are at");
-        assert!(code == 0 && said.lines().all(is_description), "{said}");
+        let export = shop.export_csv(table);
+        shop.accepts(table, &export);
+        shop.accepts(
+            table,
+            &export.replace("true", "WAHR").replace("'=", "=").replace(",1199,", ",\"1,199\","),
+        );
     }
-    let old = shop.export_csv("items");
-    let saved = old.replace("true", "WAHR").replace("'=", "=").replace(",1198,", ",\"1,198\",");
-    assert_eq!(shop.unused("saved", &saved), "");
-    sell(shop.port(), "later", "MUG");
-    assert_eq!(shop.unused("old --force-counts", &old), "");
-    assert_eq!(shop.unused("prices", &delete_column(&old, "on_hand")), "");
+    assert_eq!(shop.export("entries"), before);
+}
 
-    let counted = edit(&shop.export_csv("items"), "MUG", "on_hand", "10");
-    assert_eq!(shop.unused("count", &counted), "");
-    let both = edit(&edit(&shop.export_csv("items"), "MUG", "on_hand", "21"), "MUG", "available", "20");
-    assert_eq!(shop.unused("both", &(both + "POT,9,,,,4\n")), "");
-    assert_eq!(shop.get("items/MUG", "available"), "20");
+#[test]
+fn another_cluster_gets_names_and_recalls_but_no_promised_units() {
+    let first = Shop::with_mug_and_lamp();
+    first.put("items/MUG", r#"{"prices": {"EUR": "6"}, "for_sale": false}"#);
+    let ways: [&[_]; 2] = [
+        &["items", "prices", "locations"],
+        &["prices", "items --force-counts --column=name=name", "locations --force-counts"],
+    ];
+    for imports in ways {
+        let second = Shop::start();
+        for name in imports.iter().flat_map(|name| [name, name]) {
+            second.accepts(name, &first.export_csv(name.split(' ').next().unwrap()));
+        }
+        let mug = second.json("items/MUG");
+        assert_eq!(
+            json!([mug["price"], mug["prices"], mug["name"], mug["for_sale"], mug["on_hand"]]),
+            json!(["5", {"EUR": "6"}, "=Red mug", false, 1198])
+        );
+        assert_eq!(second.listing("LAMP"), json!([{"EUR": "4"}, {"berlin": 7}]));
+        assert_eq!(
+            [second.get("items/LAMP", "for_sale"), second.get("items/LAMP", "has_price")],
+            ["false"; 2]
+        );
+    }
+    let unchecked = edit(&first.export_csv("items"), "LAMP", "id_check", "").replace("LAMP", "TORCH");
+    first.reports("typed", &unchecked, "\"TORCH\" does not exist, and a new item needs a price");
+}
+
+#[test]
+fn an_export_shows_the_named_amounts() {
+    let shop = Shop::with_mug_and_lamp();
+    shop.put("customers/buyer/adjustments/a", r#"{"delta": "40", "currency": "EUR", "reason": "gift"}"#);
+    let [items, customers] = ["items", "customers"].map(|table| shop.export_csv(table));
+    assert!(items.contains(",EUR 4,7,7,") && customers.contains(",EUR 40,"), "{items}{customers}");
 }

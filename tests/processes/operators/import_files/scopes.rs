@@ -1,13 +1,12 @@
 //! Files with currencies and locations, and Shopify's inventory export.
 
-use super::{dry_run, read_with, shown};
+use super::{dry_run, read_with, refuses, shown};
 use expect_test::expect;
 
 #[test]
 fn currencies_and_locations_are_read_unless_a_flag_ignores_them() {
     let file = "sku,price,Currency,stock,Location\nA,9,eur,3,berlin\n";
     assert_eq!(shown(file), "A|9|3 in EUR at berlin\n");
-    assert!(dry_run("", file).contains(r#"the column "Location" is read here, but"#));
     assert_eq!(read_with("--currency=", file), "A|9|3 at berlin\n");
     assert_eq!(read_with("--location x", "sku,count\nA,3\n"), "A||3 at x\n");
     assert_eq!(shown("sku,price,count\nA,9,3\n"), "A|9|\n");
@@ -39,22 +38,24 @@ fn a_contradiction_is_named() {
         (euros, "sku,price,currency\nA,8,GBP", "contradicts --currency EUR"),
         (own, "sku,price,currency\nA,8,EUO", "is not a currency's code"),
         (own, "customer,balance,currency\nc,0.5,JPY", "the smallest coin of JPY"),
-        (own, "customer,balance,currency\nc,1,EUR\nc,1,eur", "is also in row 2"),
-        (own, "sku,price,currency,stock\nA,8,EUR,1\nA,7,GBP,2", "another count at this location in row 2"),
-        (euros, "sku,price,stock,location\nA,8,1,x\nA,7,2,y", "another price in this currency in row 2"),
+        (own, "customer,balance,currency\nc,1,EUR\nc,1,eur", "is also in row 3"),
+        (
+            own,
+            "sku,price,currency,stock\nA,8,EUR,1\nA,7,GBP,2",
+            "in row 3 has another count at this location",
+        ),
+        (euros, "sku,price,stock,location\nA,8,1,x\nA,7,2,y", "in row 3 has another price in this currency"),
         ("--location x", "sku,stock,location\nA,1,y", "contradicts --location \"x\""),
         ("--location x", "customer,balance\nc,1", "no column with the stock"),
-        ("--location x", "sku,on_hand,version\nA,1,2", "cannot guard a count at a named location"),
         ("--location x", "Handle,SKU,COO,Leeds\na,A,,1", "a column for each location"),
         ("", "sku,stock,location\nA,1,Leeds\nB,1,leeds", "is also written \"Leeds\""),
         ("", "Handle,SKU,COO,Leeds,Total\na,A,,1,1", "looks like a column of totals"),
         ("", "Handle,SKU,COO,Leeds,Leeds\na,A,,1,1", "has several columns"),
         ("", "Handle,SKU,COO,Leeds,Notes\na,A,,1,new", "if the column is no location"),
-        ("", &crowded, "row 66: \"A\" has more than 64 locations"),
+        ("", &crowded, "\"A\" has more than 64 locations"),
     ];
     for (flags, file, message) in cases {
-        let refusal = read_with(flags, file);
-        assert!(refusal.contains(message) && refusal.lines().count() == 1, "{message}: {refusal}");
+        refuses(flags, format!("{file}\n"), message);
     }
     let file = "sku,price,stock,location\nA,8,1,x\nB,1,1,x\nA,7,2,y\nA,8,2,z\n";
     assert_eq!(read_with("--currency EUR --skip-bad-rows", file), "B|1|1 in EUR at x\n");
@@ -72,14 +73,15 @@ mug,Mug,Size,L,MUG-L,,,\"Dock 2, Leeds\",,0,0,3,-2,1,
 #[test]
 fn each_layout_of_shopifys_inventory_gives_the_units_that_are_for_sale() {
     expect![[r#"
-        {"sku":"007","price":null,"stock":5,"location":"Köln"}
-        {"sku":"007","price":null,"stock":1200,"location":"Dock 2, Leeds"}
-        {"sku":"MUG-L","price":null,"stock":0,"location":"Dock 2, Leeds"}
-        kassa: reading items of a Shopify inventory export: sku from "SKU", no price, stock from "On hand (new)" or else "On hand (current)" or else "Available (not editable)", location from "Location"
+        {"sku":"007","price":null,"stock":5,"location":"Köln","name":"Mug - S"}
+        {"sku":"007","price":null,"stock":1200,"location":"Dock 2, Leeds","name":"Mug - S"}
+        {"sku":"MUG-L","price":null,"stock":null,"name":"Mug - L"}
+        {"sku":"MUG-L","price":null,"stock":0,"location":"Dock 2, Leeds","name":"Mug - L"}
+        kassa: reading items of a Shopify export: sku from "SKU", no price, stock from "On hand (new)" or else "On hand (current)" or else "Available (not editable)", location from "Location", name from "Title"
         kassa: the counts are at "Dock 2, Leeds" (2 rows), "Köln" (1 row)
-        kassa: 1 row with a negative stock, which is counted as 0; the first is row 5
-        kassa: 1 row with "not stocked", so that location is left as it is; the first is row 4
-        kassa: 3 rows with units that are committed or unavailable in Shopify, which are not counted; the first is row 2
+        kassa: 3 rows (2-3, 5): units that are committed or unavailable in Shopify are not counted
+        kassa: row 4: a location that is "not stocked" is left as it is
+        kassa: row 5: a negative stock is counted as 0
         kassa: the file has 2 items and no fault; nothing was imported
         exit 0
     "#]].assert_eq(&dry_run("", INVENTORY));
@@ -88,10 +90,15 @@ fn each_layout_of_shopifys_inventory_gives_the_units_that_are_for_sale() {
     let others: [&[u8]; 3] = [
         older.as_bytes(),
         "Handle,Title,Option1 Value,SKU,HS Code,COO,Köln,\"Dock 2, Leeds\"\nmug,Mug,S,'007,,,5,1200\nmug,Mug,L,MUG-L,,,not stocked,-2\n".as_bytes(),
-        b"Stocktake;;\r\n\r\nsku; K\xf6ln ;Dock 2, Leeds;handle;coo;\r\n007;5,0;1 200;mug;;\r\nMUG-L;Not Stocked;-2;mug;;\r\n;;;;;\r\n",
+        b"Stocktake;;\r\n\r\nsku; K\xc3\xb6ln ;Dock 2, Leeds;handle;coo;\r\n007;5,0;1 200;mug;;\r\nMUG-L;Not Stocked;-2;mug;;\r\n;;;;;\r\n",
     ];
     for file in others {
-        assert_eq!(shown(file), shown(INVENTORY), "{}", String::from_utf8_lossy(file));
+        assert_eq!(
+            shown(file),
+            shown(INVENTORY.replace("Title", "Note")),
+            "{}",
+            String::from_utf8_lossy(file)
+        );
     }
     assert!(read_with("--column stock=on_hand", older).starts_with("007||10 at Köln\n"));
     assert!(read_with("--ids-from-handles all", INVENTORY).starts_with("mug:S||5 at Köln\n"));

@@ -1,4 +1,5 @@
-//! The tables that list parts of a record, such as an item's locations. Their JSON has the same fields as their CSV.
+//! The tables that list parts of a record, such as an item's locations. Their JSON has the fields of their CSV, without
+//! those that serve only an import.
 
 use super::output::{Csv, Rows};
 use kassa_books::shapes::{ItemOrCustomer, Order};
@@ -24,16 +25,21 @@ pub const SHIPMENTS: &[&str] = &[
 pub struct Part(Vec<(&'static str, Value)>);
 
 impl Part {
+    /// `cells` has a value for each column but the copies, which come last.
     fn new(columns: &[&'static str], cells: &Value) -> Self {
-        Self(columns.iter().enumerate().map(|(at, name)| (*name, cells[at].clone())).collect())
+        let cell = |at, name| {
+            let original = csv::original_of(name).and_then(|name| columns.iter().position(|it| *it == name));
+            cells[original.unwrap_or(at)].clone()
+        };
+        Self(columns.iter().enumerate().map(|(at, name)| (*name, cell(at, name))).collect())
     }
 }
 
 impl Serialize for Part {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(
-            self.0.iter().filter(|(name, _)| *name != csv::ID_CHECK).map(|(name, cell)| (name, cell)),
-        )
+        let is_shown = |name: &str| name != csv::ID_CHECK && csv::original_of(name).is_none();
+        serializer
+            .collect_map(self.0.iter().filter(|(name, _)| is_shown(name)).map(|(name, cell)| (name, cell)))
     }
 }
 

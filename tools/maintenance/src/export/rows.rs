@@ -5,10 +5,9 @@ use kassa_books::export::EntryRow;
 use kassa_books::shapes::{ItemOrCustomer, Order};
 use kassa_client::csv::id_check;
 use kassa_contract::money::Money;
+use std::collections::BTreeMap;
 use std::io;
 
-/// The columns that follow those of `csv::ITEMS`.
-pub const ITEMS_ADDED: &[&str] = &["committed", "for_sale", "has_price", "name"];
 pub const ORDERS: &[&str] = &[
     "created_at",
     "customer",
@@ -85,19 +84,33 @@ impl Rows for ItemOrCustomer {
             Self::Item(it) => {
                 // Leave the price empty if the item has none. An import of this file would take "0" for a real price, and
                 // make the item free.
-                csv.text(&*it.sku).plain(it.has_price.then_some(&*it.price));
+                let price = it.has_price.then_some(&*it.price);
+                csv.text(&*it.sku).plain(price);
                 for count in [it.available, it.reserved, it.held, it.on_hand, it.version] {
                     csv.value(Some(count));
                 }
                 csv.plain(&*id_check(&it.sku)).value(Some(it.committed));
                 csv.value(Some(it.for_sale)).value(Some(it.has_price)).text(it.name.as_deref());
+                csv.text(&*list_amounts(&it.prices));
+                csv.value(Some(it.locations.values().map(|at| at.available).sum::<u64>()));
+                csv.value(Some(it.locations.values().map(|at| at.on_hand).sum::<u64>())).plain(price);
+                for count in [it.available, it.reserved, it.held, it.on_hand, it.committed] {
+                    csv.value(Some(count));
+                }
+                csv.value(Some(it.for_sale)).value(Some(it.has_price)).text(it.name.as_deref());
             }
             Self::Customer(it) => {
                 csv.text(&*it.id).plain(&*it.balance).value(Some(it.version)).plain(&*id_check(&it.id));
+                csv.text(&*list_amounts(&it.balances)).plain(&*it.balance);
             }
         }
         csv.end_row()
     }
+}
+
+/// Formats the amounts in named currencies, as in `EUR 10 / GBP 8.5`.
+fn list_amounts(amounts: &BTreeMap<String, String>) -> String {
+    Vec::from_iter(amounts.iter().map(|(code, amount)| format!("{code} {amount}"))).join(" / ")
 }
 
 /// An order has one row for each of its lines. Only the first row has the amounts of the whole order, so that these columns

@@ -1,0 +1,163 @@
+//! Brings the rows of one id together, and checks that they agree.
+//!
+//! An id may have a row for each currency and location, anywhere in the file. Its rows cannot be sent independently: a bulk
+//! request may name an id only once, and a write of an item's prices replaces all of them.
+
+use super::id::IdReader;
+use super::survey::hash_id;
+use crate::report::{Message, Severity, Text};
+use crate::row::{Kind, Origin, Row};
+use kassa_contract::currency::CURRENCIES_MAX;
+use kassa_contract::items::LOCATIONS_MAX;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// The rows of one item or customer, with the messages about them.
+#[derive(Debug, Default)]
+pub struct Group {
+    pub rows: Vec<Row>,
+    pub messages: Vec<Message>,
+}
+
+/// Keeps the rows of an id until its last record is read.
+pub struct Waiting<'a> {
+    /// For the hash of each id that has several records, their number.
+    expected: &'a HashMap<u128, usize>,
+    groups: BTreeMap<u128, (usize, Group)>,
+}
+
+impl<'a> Waiting<'a> {
+    pub const fn new(expected: &'a HashMap<u128, usize>) -> Self {
+        Self { expected, groups: BTreeMap::new() }
+    }
+
+    /// Takes the rows of one record, and gives the whole group if they complete it.
+    pub fn add(&mut self, record: Group) -> Option<Group> {
+        let id = record.rows.first().map(|row| hash_id(&row.id));
+        let Some((id, &expected)) = id.and_then(|id| Some((id, self.expected.get(&id)?))) else {
+            return Some(record);
+        };
+        let (records, group) = self.groups.entry(id).or_default();
+        *records += 1;
+        if group.rows.is_empty() {
+            *group = record;
+        } else {
+            group.rows.extend(record.rows);
+            group.messages.extend(record.messages);
+        }
+        (*records == expected).then(|| self.groups.remove(&id))?.map(|(_, group)| group)
+    }
+
+    /// At the end of the file, gives a group that still waits for a record that was skipped.
+    pub fn pop(&mut self) -> Option<Group> {
+        self.groups.pop_first().map(|(_, (_, group))| group)
+    }
+}
+
+impl Group {
+    /// Compares the rows, and removes those that are wrong or have nothing to import.
+    pub fn settle(mut self, ids: IdReader) -> Self {
+        if self.rows.len() > 1 {
+            self.drop_needless_drafts();
+            self.check_repeats(ids);
+            self.check_agreement();
+        }
+        let wrong = BTreeSet::from_iter(
+            self.messages.iter().filter(|it| it.severity == Severity::Wrong).map(|it| it.row),
+        );
+        self.messages.retain(|it| it.severity == Severity::Wrong || !wrong.contains(&it.row));
+        self.rows.retain(|row| {
+            let is_blank = ids.header.kind == Kind::Items
+                && (&row.amount, &row.stock, &row.name, &row.for_sale) == (&None, &None, &None, &None);
+            if is_blank && !wrong.contains(&row.number) {
+                self.messages.push(Message::new(
+                    Severity::Note,
+                    row.number,
+                    "skipped, with nothing to import",
+                ));
+            }
+            !is_blank && !wrong.contains(&row.number)
+        });
+        self
+    }
+
+    /// Shops often copy a product as a draft, with its SKU. The published product is then the item.
+    fn drop_needless_drafts(&mut self) {
+        let is_creating = |row: &Row| !row.is_optional;
+        let (has_published, has_creating) =
+            (self.rows.iter().any(|row| !row.is_draft), self.rows.iter().any(is_creating));
+        let first = self.rows[0].number;
+        let is_needless = |row: &mut Row| {
+            row.is_draft && (has_published || (row.is_optional && (has_creating || row.number != first)))
+        };
+        let dropped = BTreeSet::from_iter(self.rows.extract_if(.., is_needless).map(|row| row.number));
+        self.messages.retain(|message| !dropped.contains(&message.row));
+        let text = "skipped, since the product is not published, and another row has its id";
+        self.messages.extend(dropped.into_iter().map(|row| Message::new(Severity::Note, row, text)));
+    }
+
+    fn check_repeats(&mut self, ids: IdReader) {
+        for (row, other) in conflicts(&self.rows, |row| Some(((row.currency, &row.location), row.number))) {
+            let message = row.message(Severity::Wrong, format!("{}keep one of the rows", ids.other_source()));
+            self.messages.push(message.with(format_args!("is also in row {other};")));
+        }
+    }
+
+    fn check_agreement(&mut self) {
+        let rows = &self.rows;
+        let asks_for_name = |row: &Row| row.name.as_ref().is_some_and(|name| name.origin != Origin::Offered);
+        let names = conflicts(rows, |row| Some(((), &row.name.as_ref()?.value)));
+        let has_two_offers = !names.is_empty() && !rows.iter().any(asks_for_name);
+        let disagreements = [
+            ("price in this currency", conflicts(rows, |row| Some((row.currency, row.money()?)))),
+            ("count at this location", conflicts(rows, |row| Some((&row.location, row.count()?)))),
+            ("for_sale", conflicts(rows, |row| Some(((), row.for_sale.as_ref()?.value)))),
+            ("name", if has_two_offers { Vec::new() } else { names }),
+        ];
+        let repeated = BTreeSet::from_iter(
+            self.messages.iter().filter(|it| it.severity == Severity::Wrong).map(|it| it.row),
+        );
+        for (what, conflicts) in disagreements {
+            for (row, other) in conflicts.into_iter().filter(|(row, _)| !repeated.contains(&row.number)) {
+                let message =
+                    row.message(Severity::Wrong, format!("has another {what}; correct one of the two"));
+                self.messages.push(message.with(format_args!("in row {other}")));
+            }
+        }
+        let currencies =
+            BTreeSet::from_iter(rows.iter().filter_map(|row| row.money().and(row.currency))).len();
+        let locations =
+            BTreeSet::from_iter(rows.iter().filter_map(|row| row.count().and(row.location.as_ref()))).len();
+        for (count, max, what) in
+            [(currencies, CURRENCIES_MAX, "currencies"), (locations, LOCATIONS_MAX, "locations")]
+        {
+            if count > max {
+                let text =
+                    Text::from(format!("has more than {max} {what}, which is the most that kassa keeps"));
+                self.messages.extend(rows.iter().map(|row| row.message(Severity::Wrong, text.clone())));
+            }
+        }
+        for row in self.rows.iter_mut().filter(|_| has_two_offers) {
+            row.name = None;
+            self.messages
+                .push(row.message(Severity::Note, "gets no name, since its rows have different ones"));
+        }
+    }
+}
+
+/// The rows that give different values for one key, each with the number of a row that it contradicts. Nothing tells which of
+/// them is right, so all are returned.
+fn conflicts<'r, K: Ord, V: Ord>(
+    rows: &'r [Row],
+    entry: impl Fn(&'r Row) -> Option<(K, V)>,
+) -> Vec<(&'r Row, u64)> {
+    let mut entries = Vec::from_iter(rows.iter().filter_map(|row| Some((entry(row)?, row))));
+    entries.sort_by(|a, b| a.0.cmp(&b.0));
+    let mut found = Vec::new();
+    for same_key in entries.chunk_by(|a, b| a.0.0 == b.0.0) {
+        let ends = [&same_key[0], &same_key[same_key.len() - 1]];
+        for ((_, value), row) in same_key {
+            found.extend(ends.iter().find(|other| other.0.1 != *value).map(|other| (*row, other.1.number)));
+        }
+    }
+    found
+}

@@ -1,0 +1,131 @@
+//! Reads the ids of accounts and locations, and refuses those that look damaged.
+
+use super::column::{INVALID, INVALID_BYTES, filled};
+use super::handles::{Handles, tidy};
+use super::header::{Header, PRODUCT_NUMBERS};
+use super::layout::Format;
+use super::records::{Record, trim};
+use crate::options::{HandleIds, Options};
+use crate::report::{Message, Severity, quote};
+use crate::spelling;
+use kassa_client::csv;
+use kassa_contract::v1::check_id;
+
+/// Spreadsheets drop an id's leading zeros. Up to this many are put back, to find the original id for an error message.
+const LEADING_ZEROS_MAX: usize = 20;
+
+#[derive(Clone, Copy)]
+pub struct IdReader<'a> {
+    pub header: &'a Header,
+    pub options: &'a Options,
+    /// `None` without `--ids-from-handles`.
+    pub handles: Option<&'a Handles>,
+}
+
+impl IdReader<'_> {
+    pub fn read(&self, record: &Record) -> Result<String, Message> {
+        let (header, column) = (self.header, &self.header.id);
+        if let Some(handles) = self.handles.filter(|it| self.needs_handle(it, record)) {
+            return self.make_from_handle(record, handles);
+        } else if let Some(check) = filled(&header.id_check, record) {
+            return self.read_checked(record, check.text(record));
+        }
+        let is_verbatim = self.options.verbatim_ids || header.is_untouched_export;
+        let id = self.text(record.cell(column.index), is_verbatim);
+        if id.is_empty() {
+            let text = format!("the {} has no id; {}fill it in", header.kind, self.other_source());
+            return Err(column.message(Severity::Wrong, record, text));
+        }
+        self.check(&id, is_verbatim).map(|()| id).map_err(|why| column.wrong(record, why))
+    }
+
+    /// A variant with a SKU has two possible ids: the SKU, and the id from its handle. Returns the one that this file does not
+    /// use, but that an earlier file may have used.
+    pub fn other_id(&self, record: &Record) -> Option<String> {
+        let handles = self.handles.filter(|_| self.has_own_id(record))?;
+        let sku = tidy(self.header, record, &self.header.id);
+        Some(if handles.repeated_skus.contains(&sku) { sku } else { handles.make_id(self.header, record) })
+    }
+
+    /// Whether the row has an id in the column of ids, and that column is not the handle.
+    pub fn has_own_id(&self, record: &Record) -> bool {
+        self.header.id.is_filled(record) && self.handles.is_none_or(|it| it.column != self.header.id)
+    }
+
+    pub fn text(&self, cell: &str, is_verbatim: bool) -> String {
+        if is_verbatim {
+            self.header.unescape(cell).to_owned()
+        } else {
+            spelling::restore(self.header.unescape(trim(cell)))
+        }
+    }
+
+    /// Refuses an id that is invalid or looks like a mistake. The error is the rest of a sentence that begins with the id.
+    pub fn check(&self, id: &str, is_verbatim: bool) -> Result<(), String> {
+        if id.contains(INVALID) {
+            return Err(INVALID_BYTES.to_owned());
+        }
+        check_id(id)?;
+        let repeats_header = (id == self.header.id.name).then_some("repeats the header; delete the row");
+        let hidden = if is_verbatim { None } else { spelling::hidden_character(id) };
+        match spelling::stray_cell(id).or(repeats_header).or(hidden).filter(|_| !self.options.verbatim_ids) {
+            Some(why) => Err(format!("{why}, or give --verbatim-ids if the id is right")),
+            None => Ok(()),
+        }
+    }
+
+    /// The beginning of the advice on a missing or repeated SKU, which Shopify and WooCommerce allow. Empty for other files,
+    /// and if the user has followed the advice already.
+    pub fn other_source(&self) -> String {
+        let Header { format, handle, id, .. } = self.header;
+        let may_make_more = matches!(self.options.ids_from_handles, None | Some(HandleIds::Missing));
+        if *format == Format::Shopify && handle.is_some() && may_make_more {
+            "make ids from handle and options with --ids-from-handles missing-or-repeated, or ".to_owned()
+        } else if *format == Format::WooCommerce && self.header.column(&["ID"]).is_some_and(|it| it != *id) {
+            format!("{PRODUCT_NUMBERS}, or ")
+        } else {
+            String::new()
+        }
+    }
+
+    fn needs_handle(&self, handles: &Handles, record: &Record) -> bool {
+        !self.has_own_id(record)
+            || handles.repeated_skus.contains(&tidy(self.header, record, &self.header.id))
+    }
+
+    /// Reads an id for which `kassa export` wrote a checksum. Such an id needs no other checks.
+    fn read_checked(&self, record: &Record, check: &str) -> Result<String, Message> {
+        let (column, cell) = (&self.header.id, record.cell(self.header.id.index));
+        let matches = |id: &String| csv::id_check(id).eq_ignore_ascii_case(check) && check_id(id).is_ok();
+        // Some spreadsheets remove the export's apostrophe, and others keep it.
+        let readings = [csv::unescape(cell), cell, csv::unescape(trim(cell)), trim(cell)];
+        let restored = std::iter::once_with(|| spelling::restore(readings[2]));
+        if let Some(id) = readings.into_iter().map(str::to_owned).chain(restored).find(matches) {
+            return Ok(id);
+        }
+        Err(match (1..=LEADING_ZEROS_MAX).map(|zeros| "0".repeat(zeros) + trim(cell)).find(matches) {
+            Some(id) => column
+                .wrong(record, "format the column as text and put the zeros back")
+                .with(format_args!("does not match its id_check, which is that of {};", quote(&id))),
+            None => column.wrong(
+                record,
+                "does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, \
+                 or empty the id_check if you have typed a new id",
+            ),
+        })
+    }
+
+    fn make_from_handle(&self, record: &Record, handles: &Handles) -> Result<String, Message> {
+        let wrong = |text: String| handles.column.message(Severity::Wrong, record, text);
+        if !handles.column.is_filled(record) {
+            return Err(wrong("the item has no handle to make its id from; fill it in".to_owned()));
+        }
+        let id = handles.make_id(self.header, record);
+        // The end of a long id is only a hash, which would hide invalid bytes.
+        let invalid = handles.options(self.header, record).into_iter().find(|it| it.contains(INVALID));
+        match self.check(invalid.as_ref().unwrap_or(&id), self.options.verbatim_ids) {
+            Ok(()) => Ok(id),
+            Err(why) => Err(wrong(why).with(format_args!("the id {}", quote(&id)))),
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! The first stage turns a file into rows. It needs no cluster.
+//!
+//! The rows are not kept: each later pass reads the file again, so that memory holds little more than the hashes of the ids.
+//!
+//! | module | job |
+//! |---|---|
+//! | `source`, `records` | bytes to text, and text to cells |
+//! | `layout`, `header`, `column`, `inventory` | the header's row, and the column of each field |
+//! | `survey`, `products` | what only the whole file shows |
+//! | `shape` | whether a record's cells are in their columns |
+//! | `rows` | a record to rows, with `id`, `handles`, `scope`, `values`, `number`, `stock` and `name` for its cells |
+//! | `shop`, `sale`, `export` | the further columns of Shopify, WooCommerce and kassa |
+//! | `groups` | the rows of one id |
+
+mod column;
+mod export;
+mod groups;
+mod handles;
+mod header;
+mod id;
+mod inventory;
+mod layout;
+mod name;
+mod number;
+mod products;
+mod records;
+mod rows;
+mod sale;
+mod scope;
+mod shape;
+mod shop;
+mod source;
+mod stock;
+mod survey;
+mod values;
+
+pub use header::Header;
+pub use inventory::Inventory;
+pub use layout::Format;
+pub use source::Source;
+
+use crate::options::{Field, Options};
+use crate::report::{FileError, Report, counted, list, quote};
+use crate::row::{Kind, Row};
+use groups::{Group, Waiting};
+use kassa_contract::items::LOCATIONS_MAX;
+use rows::RowReader;
+use std::collections::BTreeMap;
+use survey::Survey;
+
+/// A file whose rows are checked.
+pub struct Table<'a> {
+    source: Source,
+    survey: Survey<'a>,
+    /// The notes, and the wrong rows.
+    pub report: Report,
+    /// The number of items or customers that have a right row.
+    pub accounts: u64,
+    /// The number of counts at each named location.
+    pub locations: BTreeMap<String, u64>,
+    /// Whether a row has a value that is not as `kassa export` wrote it.
+    pub has_edits: bool,
+}
+
+impl<'a> Table<'a> {
+    /// Checks the whole file.
+    ///
+    /// # Errors
+    /// If the file cannot be read to its end, is not one table with a known header, or does not fit a flag.
+    pub fn read(source: Source, options: &'a Options) -> Result<Self, FileError> {
+        let survey = Survey::new(&source, Header::find(&source, options)?, options)?;
+        check_flags(&survey).map_err(|why| FileError::in_row(survey.header.row, why))?;
+        let (mut report, mut accounts, mut locations, mut has_edits) =
+            (Report::default(), 0, BTreeMap::new(), false);
+        for group in groups(&source, &survey) {
+            let Group { rows, messages } = group?;
+            report.extend(messages);
+            accounts += u64::from(!rows.is_empty());
+            has_edits = has_edits || !rows.iter().all(Row::has_only_unedited_values);
+            for location in rows.into_iter().filter_map(|row| row.stock.and(row.location)) {
+                *locations.entry(location).or_default() += 1;
+            }
+        }
+        Ok(Self { source, survey, report, accounts, locations, has_edits })
+    }
+
+    /// Reads the file again, and yields the right rows of each item or customer.
+    pub fn rows_by_id(&self) -> impl Iterator<Item = Result<Vec<Row>, FileError>> {
+        let rows = groups(&self.source, &self.survey).map(|group| Ok(group?.rows));
+        rows.filter(|rows| !rows.as_ref().is_ok_and(Vec::is_empty))
+    }
+
+    pub(crate) const fn header(&self) -> &Header {
+        &self.survey.header
+    }
+
+    pub(crate) const fn options(&self) -> &'a Options {
+        self.survey.options
+    }
+
+    /// Says which column each field is read from, so that the user notices a column that was missed, or a mistyped location.
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let header = self.header();
+        let (id, amount) = if header.kind == Kind::Items {
+            (Field::Sku, Field::Price)
+        } else {
+            (Field::Customer, Field::Balance)
+        };
+        let from = |field: Field, column: &column::Column| format!("{field} from {}", quote(&column.name));
+        let or_none =
+            |field, column: &Option<_>| column.as_ref().map_or(format!("no {field}"), |it| from(field, it));
+        let mut fields = vec![from(id, &header.id), or_none(amount, &header.amount)];
+        fields.extend(match &header.inventory {
+            Some(Inventory::States(states)) => Some(format!(
+                "stock from {}",
+                Vec::from_iter(states.counts().map(|it| quote(&it.name))).join(" or else ")
+            )),
+            Some(Inventory::Locations(_)) => Some("stock from a column for each location".to_owned()),
+            None => (header.kind == Kind::Items).then(|| or_none(Field::Stock, &header.stock)),
+        });
+        let further = [
+            (Field::Currency, &header.currency),
+            (Field::Location, &header.location),
+            (Field::Name, &header.name),
+            (Field::ForSale, &header.for_sale),
+        ];
+        fields.extend(further.into_iter().filter_map(|(field, column)| Some(from(field, column.as_ref()?))));
+        fields.extend(
+            self.options().named_currency().filter(|_| header.amount.is_some()).map(|it| format!("in {it}")),
+        );
+        let origin = if header.format == Format::Plain {
+            String::new()
+        } else {
+            format!(" of a {} export", header.format)
+        };
+        let mut lines = vec![format!("reading {}s{origin}: {}", header.kind, fields.join(", "))];
+        if header.row > 1 {
+            lines.push(format!("the header is row {}, and all above it is skipped", header.row));
+        }
+        let ignored = list(export::ignored_columns(header).map(|it| quote(&it.name)), LOCATIONS_MAX);
+        lines
+            .extend((!ignored.is_empty()).then(|| format!("edits in these columns are not read: {ignored}")));
+        let locations =
+            self.locations.iter().map(|(name, rows)| format!("{} ({})", quote(name), counted(*rows, "row")));
+        lines.extend(
+            (!self.locations.is_empty())
+                .then(|| format!("the counts are at {}", list(locations, LOCATIONS_MAX))),
+        );
+        lines
+    }
+}
+
+fn groups<'a>(source: &'a Source, file: &'a Survey) -> impl Iterator<Item = Result<Group, FileError>> {
+    let mut records = survey::records(source, &file.header, file.options);
+    let (mut reader, mut waiting) = (RowReader::new(file), Waiting::new(&file.repeated_ids));
+    std::iter::from_fn(move || {
+        let complete = records.find_map(|record| record.map(|it| waiting.add(reader.read(&it))).transpose());
+        Some(complete.or_else(|| waiting.pop().map(Ok))?.map(|group| group.settle(file.ids())))
+    })
+}
+
+/// Refuses a flag that would do nothing with this file.
+fn check_flags(Survey { header, options, shop, sale, .. }: &Survey) -> Result<(), String> {
+    let of_shops = [
+        ("--published-only", options.published_only, shop.has_status(), r#""Published" or "Status""#),
+        ("--sale-prices", options.sale_prices == Some(true), sale.is_some(), r#""Sale price""#),
+        (
+            "--stock-status",
+            options.stock_status == Some(true),
+            shop.tracker.is_some() || shop.in_stock.is_some(),
+            r#""In stock?" or "Inventory tracker""#,
+        ),
+        (
+            "--for-sale",
+            options.for_sale.is_some(),
+            shop.has_status() || header.for_sale.is_some(),
+            "for_sale",
+        ),
+    ];
+    let unused = of_shops.into_iter().find(|(_, is_given, has_column, _)| *is_given && !has_column);
+    if let Some((flag, .., columns)) = unused.filter(|_| !header.is_of_shop()) {
+        Err(format!(
+            "{flag} needs an export of Shopify or WooCommerce, which must be in English, or a column {columns}"
+        ))
+    } else if options.overwrite && header.format != Format::Kassa {
+        Err("--overwrite needs a file that `kassa export` wrote".into())
+    } else if !header.has_counts() && options.named_location().or(options.column(Field::Location)).is_some() {
+        Err("a location is given, but the file has no column with the stock of items".into())
+    } else if options.location.is_some() && matches!(header.inventory, Some(Inventory::Locations(_))) {
+        Err("the file has a column for each location; leave out --location, or choose a column with --column stock=NAME".into())
+    } else {
+        Ok(())
+    }
+}

@@ -1,0 +1,166 @@
+//! What the user is told about a file and its rows.
+
+use kassa_contract::text;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::{fmt, io};
+
+/// Longer cells are cut off in messages. A cell may hold a whole product description.
+const QUOTED_CHARS_MAX: usize = 130;
+/// The most lines of a short listing, and the most ranges of rows in each of them.
+const SHORT_LISTING: (usize, usize) = (50, 10);
+
+/// A fault of the whole file. It ends the import, whatever the flags are.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct FileError(pub String);
+
+impl FileError {
+    pub fn in_row(row: u64, text: impl fmt::Display) -> Self {
+        Self(format!("row {row}: {text}"))
+    }
+}
+
+impl From<io::Error> for FileError {
+    fn from(error: io::Error) -> Self {
+        Self(format!("the file cannot be read: {error}"))
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// kassa errs towards selling less, or has no use for a value. The exit code stays 0.
+    Note,
+    /// The row, or one of its values, is left out. The rest of the file is imported.
+    Reported,
+    /// Nothing is imported, unless `--skip-bad-rows` is given.
+    Wrong,
+}
+
+/// The part of a message that all rows with the same cause share. It names the way on.
+pub type Text = Cow<'static, str>;
+
+/// A message about one row. It reads as `detail` followed by `text`.
+#[derive(Clone, Debug)]
+pub struct Message {
+    pub severity: Severity,
+    /// The row's number as a spreadsheet shows it: from 1, with empty rows, and with a cell's line breaks as one row.
+    pub row: u64,
+    pub column: Option<String>,
+    /// What is particular to this row, such as its cell.
+    pub detail: String,
+    pub text: Text,
+}
+
+impl Message {
+    pub fn new(severity: Severity, row: u64, text: impl Into<Text>) -> Self {
+        Self { severity, row, column: None, detail: String::new(), text: text.into() }
+    }
+
+    /// Adds to the particular part of the message.
+    pub fn with(self, detail: impl fmt::Display) -> Self {
+        Self { detail: format!("{}{detail} ", self.detail), ..self }
+    }
+}
+
+/// Collects messages. Those of one kind share a line, which has the first message and the rows of all.
+#[derive(Debug, Default)]
+pub struct Report {
+    kinds: BTreeMap<(Severity, Option<String>, Text), Occurrences>,
+}
+
+#[derive(Debug)]
+struct Occurrences {
+    /// The lowest row, and its detail.
+    first: (u64, String),
+    rows: Vec<u64>,
+}
+
+impl Extend<Message> for Report {
+    fn extend<T: IntoIterator<Item = Message>>(&mut self, messages: T) {
+        for Message { severity, row, column, detail, text } in messages {
+            let none = || Occurrences { first: (u64::MAX, String::new()), rows: Vec::new() };
+            let kind = self.kinds.entry((severity, column, text)).or_insert_with(none);
+            kind.rows.push(row);
+            if row < kind.first.0 {
+                kind.first = (row, detail);
+            }
+        }
+    }
+}
+
+impl Report {
+    /// The number of rows that have a message of this severity.
+    pub fn rows(&self, severity: Severity) -> u64 {
+        let kinds = self.kinds.iter().filter(|(kind, _)| kind.0 == severity);
+        distinct(kinds.flat_map(|(_, it)| &it.rows)).len() as u64
+    }
+
+    /// The first lines, each with its first rows.
+    pub fn short_listing(&self, severity: Severity) -> Vec<String> {
+        let (lines_max, ranges_max) = SHORT_LISTING;
+        let mut lines = self.lines(severity, ranges_max);
+        let unlisted = lines.len().saturating_sub(lines_max) as u64;
+        lines.truncate(lines_max);
+        lines.extend((unlisted > 0).then(|| format!("and {}", counted(unlisted, "other message"))));
+        lines
+    }
+
+    /// All lines with all their rows, for rows that an import has left out.
+    pub fn full_listing(&self, severity: Severity) -> Vec<String> {
+        self.lines(severity, usize::MAX)
+    }
+
+    fn lines(&self, severity: Severity, ranges_max: usize) -> Vec<String> {
+        let mut kinds = Vec::from_iter(self.kinds.iter().filter(|(kind, _)| kind.0 == severity));
+        kinds.sort_by_key(|(_, it)| it.first.0);
+        let mut lines = Vec::new();
+        for ((_, column, text), Occurrences { first: (row, detail), rows }) in kinds {
+            let rows = distinct(rows);
+            let place = match (rows.len(), ranges(&rows, ranges_max)) {
+                (1, _) => format!("row {row}"),
+                (count, ranges) if detail.is_empty() => format!("{count} rows ({ranges})"),
+                (count, ranges) => format!("{count} rows ({ranges}), such as row {row}"),
+            };
+            let column = column.as_ref().map(|name| format!(", column {}", quote(name))).unwrap_or_default();
+            lines.push(format!("{place}{column}: {detail}{text}"));
+        }
+        lines
+    }
+}
+
+fn distinct<'a>(rows: impl IntoIterator<Item = &'a u64>) -> Vec<u64> {
+    let mut rows = Vec::from_iter(rows.into_iter().copied());
+    rows.sort_unstable();
+    rows.dedup();
+    rows
+}
+
+/// Formats ascending numbers, as in "2, 5-7".
+fn ranges(rows: &[u64], ranges_max: usize) -> String {
+    let show = |range: &[u64]| match range {
+        [first, .., last] => format!("{first}-{last}"),
+        _ => range[0].to_string(),
+    };
+    list(rows.chunk_by(|a, b| a + 1 == *b).map(show), ranges_max)
+}
+
+/// Joins the first texts with commas.
+pub fn list(mut texts: impl Iterator<Item = String>, shown_max: usize) -> String {
+    let mut shown = Vec::from_iter(texts.by_ref().take(shown_max));
+    shown.extend(texts.next().map(|_| "…".to_owned()));
+    shown.join(", ")
+}
+
+/// Quotes, escapes and shortens text from the file, for a message of one line.
+pub fn quote(cell: &str) -> String {
+    match cell.char_indices().nth(QUOTED_CHARS_MAX) {
+        Some((end, _)) => text::quote(&format!("{}…", &cell[..end])),
+        None => text::quote(cell),
+    }
+}
+
+/// Formats a count with its noun, as in "1 item" or "2 items".
+pub fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

@@ -150,7 +150,9 @@ impl Status {
     pub fn state(&self, plan: &PlanStatus) -> &'static str {
         let share = plan.held.values().sum::<u16>().checked_div(u16::from(plan.pods));
         let here = plan.held.get(&self.pod).copied().unwrap_or_default();
-        match share {
+        // While a cluster shrinks, the pods that stay are below their share too, but not below the pods that leave.
+        let leaving = plan.held.range(plan.pods..).map(|(_, held)| *held).max().filter(|held| *held > 0);
+        match share.map(|share| leaving.map_or(share, |held| held.min(share))) {
             _ if !self.not_ready.is_empty() => "not ready",
             Some(_) if !plan.is_needed(self.pod) => "not needed",
             Some(_) if self.pod >= plan.pods => "leaving",
@@ -192,6 +194,13 @@ impl PlanStatus {
     pub fn is_needed(&self, pod: u8) -> bool {
         let holds = self.held.get(&pod).is_some_and(|held| *held > 0);
         pod < self.pods || holds || self.deciding.contains(&pod)
+    }
+
+    /// Whether the cluster grows to include the pod, but the pod has neither a shard nor a vote yet.
+    #[must_use]
+    pub fn awaits(&self, pod: u8) -> bool {
+        let is_empty = self.held.get(&pod).is_none_or(|held| *held == 0) && !self.deciding.contains(&pod);
+        pod < self.pods && is_empty && !self.held.is_empty()
     }
 }
 

@@ -15,11 +15,13 @@
 //! - `commands`, `queries` and `item`: what a shard logs, answers and stores.
 //! - `reservations`: the open reservations and the watermarks.
 //! - `adjust` and `deliveries`: the writes of `/v1`, and the moves that payment's outbox asks for.
+//! - `history`: the log's commands in words, for operators.
 //! - `restore` and `recovery`: changes made while no pod runs.
 
 mod adjust;
 mod commands;
 mod deliveries;
+mod history;
 mod item;
 mod queries;
 mod recovery;
@@ -27,6 +29,7 @@ mod reservations;
 mod restore;
 
 pub use commands::{Command, Outcome, Prices, Purpose, Quotes, Reserved, Txns, Units};
+pub use history::History;
 pub use item::Item;
 pub use queries::Query;
 pub use reservations::Reservation;

@@ -5,12 +5,29 @@ import { byId, count, make, say, sentence } from "./dom";
 import "./lookup";
 import { refreshMoney } from "./money";
 import { showPods } from "./pods";
+import { showScale } from "./scale";
 import { follow, post } from "./server";
-import type { Overview, Trial } from "./types";
+import type { Finding, Overview, Trial } from "./types";
 import { showZones } from "./zones";
 
 /** With these, some customers cannot buy. */
 const GRAVE = ["no_cluster", "minority", "no_leader"];
+/** The advice for these is to start pods. */
+const DOWN = [...GRAVE, "pod_silent"];
+/** The buttons that break a pod cause these. */
+const CAUSED = [...DOWN, "pod_cut_off", "link_cut", "link_one_way", "link_slow", "disk_slow", "lagging", "pod_late"];
+
+/** What a finding means, and what to do. Under `kassa up`, which has the trial, the operator neither starts nor mends a pod. */
+function explain({ kind, means, advice }: Finding, trial: Trial | null) {
+  if (Object.keys(trial?.faults ?? {}).length && CAUSED.includes(kind)) return `${means} Wait: a fault from this page ends by itself after 10 s.`;
+  if (trial && DOWN.includes(kind)) return `${means} Wait: \`kassa up\` restarts a pod, unless it runs with --no-restart. If this stays, read the end of the pod's log.`;
+  return `${means} ${advice}`;
+}
+
+function whyHealthy({ pods }: Overview) {
+  const are = pods.every(({ state }) => state === "ready") ? "ready" : "running";
+  return `${pods.length === 1 ? "The pod is" : `All ${pods.length} pods are`} ${are}, and every shard has a leader.`;
+}
 
 function showVerdict(tone: string, what: string, advice: string) {
   byId("verdict").className = `card ${tone}`;
@@ -18,14 +35,15 @@ function showVerdict(tone: string, what: string, advice: string) {
   say(byId("verdict-advice"), sentence(advice));
 }
 
-function showFindings({ findings: [worst, ...others], pods, backup, builds: { level, hints } }: Overview) {
-  if (worst) showVerdict(GRAVE.includes(worst.kind) ? "bad" : "warn", worst.what, `${worst.means} ${worst.advice}`);
-  else showVerdict("good", "healthy", `${pods.length === 1 ? "The pod is" : `All ${pods.length} pods are`} ready, and every shard has a leader.`);
+function showFindings(overview: Overview, trial: Trial | null) {
+  const { findings: [worst, ...others], backup, builds: { level, hints } } = overview;
+  if (worst) showVerdict(GRAVE.includes(worst.kind) ? "bad" : "warn", worst.what, explain(worst, trial));
+  else showVerdict("good", "healthy", whyHealthy(overview));
   say(byId("level"), level ? [`the cluster is at level ${level}`, ...hints].map((line) => `${sentence(line)}.`).join(" ") : "");
   say(byId("backup"), backup ? `${sentence(backup)}.` : "");
   byId("more").hidden = !others.length;
   say(byId("more-count"), `${others.length} more`);
-  const items = others.map(({ what, means, advice }) => make("li", "", make("b", "", `${sentence(what)}. `), sentence(`${means} ${advice}`)));
+  const items = others.map((finding) => make("li", "", make("b", "", `${sentence(finding.what)}. `), sentence(explain(finding, trial))));
   byId("findings").replaceChildren(...items);
 }
 
@@ -33,13 +51,14 @@ function showTrial({ customers, problem, checked, unchecked, first_unchecked, wr
   if (byId("try").hidden) zoomIn();
   byId("try").hidden = false;
   say(byId("customers"), customers ? "Stop customers" : "Start customers");
-  byId("customers").onclick = () => post(`try/customers/${customers ? "stop" : "start"}`, customers ? "No more customers come." : "Customers come.");
+  byId("customers").onclick = () => post(`try/customers/${customers ? "stop" : "start"}`, customers ? "No more customers come." : "Customers are asked to come.");
   const next = customers
     ? "Now press Kill on a pod below, and watch the sales. Now and then an item sells out or a wallet is empty, on purpose."
     : "Start customers, then kill a pod below. Their few items, their wallets and their orders stay in this cluster.";
-  say(byId("try-next"), problem ? `The customers have stopped: ${problem}.` : next);
+  say(byId("try-next"), problem ? `No customers can come: ${problem}.` : next);
+  byId("try-next").className = problem ? "warn" : "";
   const books = wrong
-    ? `The books disagree in ${count(wrong)} places. The first: ${first_wrong}.`
+    ? `The books disagree in ${count(wrong)} ${wrong === 1 ? "place" : "places"}. The first: ${first_wrong}.`
     : checked ? `The books agree: every cent and unit of ${count(checked)} orders.` : "No books are checked yet.";
   say(byId("books"), books + (unchecked ? ` ${count(unchecked)} orders could not be checked. The first reason: ${first_unchecked}.` : ""));
   byId("books").className = wrong ? "bad" : checked ? "good" : "";
@@ -61,9 +80,10 @@ follow(
     if (!("overview" in update)) return;
     const { overview, trial, now_s } = update;
     showConnection(true);
-    showFindings(overview);
+    showFindings(overview, trial);
     showZones(overview, trial);
     showPods(overview, trial);
+    showScale(overview);
     if (trial) showTrial(trial);
     refreshMoney();
     const ill = overview.pods.find(({ state }) => ["down", "cut off", "slow"].includes(state));

@@ -7,13 +7,27 @@ import type { Found, Trace } from "./types";
 
 const list = (lines: string[]) => make("ol", "", ...lines.map((line) => make("li", "", line)));
 
-function entity(kind: string, { state, problem, located }: Found) {
-  const facts = Object.entries(state).map(([name, value]): [string, string] => [sentence(name), value || "none"]);
+/** An item's counts, as the API names them. */
+const COUNTS = ["available", "reserved", "held", "committed", "on_hand"];
+
+const label = (name: string) => sentence(name.replace("_", " "));
+
+/** One line of counts for the item, and one for each of its locations if any has a name. */
+function units(total: Record<string, string>, locations: Record<string, string>[]) {
+  const counts = (of: Record<string, string>) => make("dl", "", ...terms(COUNTS.map((name) => [label(name), BigInt(of[name] ?? 0).toLocaleString("en")])));
+  const place = (name: string, of: Record<string, string>) => make("div", "units", make("h4", "", name), counts(of));
+  const each = locations.map((at) => place(at.location ? `At ${isolate(at.location)}` : "At the unnamed location", at));
+  return [place("In total", total), ...(each.length > 1 ? each : [])];
+}
+
+function entity(kind: string, { state, locations, problem, located }: Found) {
+  const others = Object.entries(state).filter(([name]) => !(locations && COUNTS.includes(name)));
+  const facts = others.map(([name, value]): [string, string] => [label(name), value || "none"]);
   if (located) {
     const pods = located.replicas.toSorted((a, b) => a - b).map((pod) => `pod ${pod}${pod === located.leader ? " (leads)" : ""}`);
     facts.push(["Shard", located.shard], ["Replicas", pods.join(", ")]);
   }
-  const parts: HTMLElement[] = [make("p", "", capitalize(problem ?? "")), make("dl", "", ...terms(facts))];
+  const parts: HTMLElement[] = [make("p", "", capitalize(problem ?? "")), ...(locations ? units(state, locations) : []), make("dl", "", ...terms(facts))];
   if (!located?.history.length) return parts;
   const ofOrder = "ref" in state ? "The customer's statement has every step of the order." : "The last checkout stands for all edits before it.";
   const note = kind === "order"

@@ -48,7 +48,8 @@ function cells(entry: Entry) {
   const { held, committed, currency } = entry;
   const promised = [held && `${count(held)} held`, committed && `${count(committed)} committed`].filter(Boolean).join(", ");
   const balance = noted(currency ? `${grouped(entry.currency_balance)} ${currency}` : grouped(entry.balance), promised && `(${promised})`);
-  return [make("td", "", entry.kind), make("td", "amount", ...change(entry)), make("td", "amount", ...balance)];
+  const kind = entry.kind.split(/(?<=[._])/).flatMap((word) => [word, make("wbr")]);
+  return [make("td", "", ...kind), make("td", "amount", ...change(entry)), make("td", "amount", ...balance)];
 }
 
 const link = (text: string, onclick: () => void) => Object.assign(make("button", "link", isolate(text)), { onclick });
@@ -115,13 +116,26 @@ export async function refreshMoney() {
 /** Counts the pages that were asked for, so that a slow answer does not replace a later one. */
 let asked = 0;
 
+/** The ledger percent-encodes both parts of a location's id. People type them as they are. */
+function encoded(part: string) {
+  try {
+    return encodeURIComponent(decodeURIComponent(part));
+  } catch {
+    return encodeURIComponent(part);
+  }
+}
+
+async function readStatement(type: string, id: string, from: string | null) {
+  const query = `limit=${STATEMENT_PAGE}${from ? `&cursor=${from}` : ""}`;
+  if (type !== "location") return get<Page<Entry>>(`v1/${type}s/${encodeURIComponent(id)}/entries?${query}`);
+  const [, sku, location] = id.match(/^(.+)\/([^/]+)$/) ?? [];
+  if (!sku || !location) throw new Error("Write a location as SKU/location, such as MUG-1/berlin");
+  return get<Page<Entry>>(`v1/items/${encoded(sku)}/entries?location=${encoded(location)}&${query}`);
+}
+
 async function showStatement(type: string, id: string, from: string | null) {
   const [own, rows, older] = [++asked, byId("statement-rows"), byId("statement-older")];
-  // A location's id is its SKU and its name, both percent-encoded.
-  const [sku, location = ""] = id.split("/");
-  const route = type === "location" ? `items/${sku}/entries?location=${location}&` : `${type}s/${encodeURIComponent(id)}/entries?`;
-  const path = `v1/${route}limit=${STATEMENT_PAGE}${from ? `&cursor=${from}` : ""}`;
-  const page = await get<Page<Entry>>(path).catch((error: Error) => error);
+  const page = await readStatement(type, id, from).catch((error: Error) => error);
   if (own !== asked) return;
   const account = `${type} ${isolate(id)}`;
   if (!from) rows.replaceChildren();
@@ -138,11 +152,21 @@ async function showStatement(type: string, id: string, from: string | null) {
   byId("statement-table").hidden = !rows.children.length;
 }
 
+const typeInput = byId<HTMLSelectElement>("statement-type");
+const idInput = byId<HTMLInputElement>("statement-id");
+const ID_FORMS: Record<string, string> = { item: "SKU", location: "SKU/location" };
+
+function fitForm() {
+  idInput.placeholder = ID_FORMS[typeInput.value] ?? "id";
+}
+
 function openStatement(type: string, id: string) {
-  byId<HTMLSelectElement>("statement-type").value = type;
-  byId<HTMLInputElement>("statement-id").value = id;
+  [typeInput.value, idInput.value] = [type, id];
+  fitForm();
   byId("statement-show").focus();
   return showStatement(type, id, null);
 }
 
-onSubmit("statement", () => showStatement(byId<HTMLSelectElement>("statement-type").value, byId<HTMLInputElement>("statement-id").value.trim(), null));
+typeInput.addEventListener("change", fitForm);
+fitForm();
+onSubmit("statement", () => showStatement(typeInput.value, idInput.value.trim(), null));

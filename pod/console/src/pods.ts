@@ -1,6 +1,6 @@
-// A card for each pod, and the number of pods. Cards are changed in place, so that the keyboard's focus stays.
+// A card for each pod. Cards are changed in place, so that the keyboard's focus stays.
 
-import { byId, bytes, count, make, onSubmit, say, terms } from "./dom";
+import { byId, bytes, count, make, say, terms } from "./dom";
 import { confirmAndPost, post } from "./server";
 import type { Figures, Overview, Pod, Trial } from "./types";
 
@@ -62,10 +62,8 @@ function card(pod: number) {
 }
 
 const cards = new Map<number, ReturnType<typeof card>>();
-const wantedInput = byId<HTMLInputElement>("scale-pods");
-let [wantedBefore, mostToMove] = [0, 0];
 
-export function showPods({ pods, wanted, left_to_move, moves }: Overview, trial: Trial | null) {
+export function showPods({ pods }: Overview, trial: Trial | null) {
   const place = byId("pods");
   const elements = pods.map((pod) => {
     const known = cards.get(pod.pod) ?? card(pod.pod);
@@ -75,17 +73,4 @@ export function showPods({ pods, wanted, left_to_move, moves }: Overview, trial:
   });
   for (const { element } of cards.values()) if (!elements.includes(element)) element.remove();
   elements.forEach((element, at) => element.isConnected || place.insertBefore(element, place.children[at] ?? null));
-
-  if (wanted !== wantedBefore) wantedInput.valueAsNumber = wantedBefore = wanted;
-  mostToMove = left_to_move && Math.max(mostToMove, left_to_move);
-  byId("moves").hidden = !left_to_move;
-  say(byId("moves-text"), `The data moves to ${wanted} pods. Replicas left to move: ${left_to_move}.`);
-  say(byId("moves-now"), moves.map(({ shard, from, to }) => `${shard}: pod ${from} → ${to}`).join(", "));
-  byId<HTMLProgressElement>("moves-done").value = 1 - left_to_move / (mostToMove || 1);
 }
-
-onSubmit("scale", () => {
-  const pods = wantedInput.valueAsNumber;
-  const consequence = "The data moves while customers buy. You can choose another number at any time.";
-  confirmAndPost(`Change from ${wantedBefore} to ${pods} pods?`, consequence, `scale/${pods}`, `${pods} pods are to hold the data.`);
-});

@@ -1,4 +1,4 @@
-// What the operators' port sends. The other side is pod/server/src/operator/overview.rs and lookup.rs, and tools/client/src/trial.rs.
+// What the operators' port sends. The other side is pod/server/src/operator/overview.rs, sizes.rs and lookup.rs, and tools/client/src/demo.rs.
 
 export interface Finding { kind: string; what: string; means: string; advice: string }
 
@@ -26,6 +26,11 @@ export interface Overview {
   zones?: Record<number, string>;
   critical_zones?: string[];
   wanted: number;
+  /** These four are missing from a pod of an older release. */
+  pods_min?: number | null;
+  pods_max?: number | null;
+  why_not_scaled?: string | null;
+  why_not_larger?: string | null;
   left_to_move: number;
   moves: Move[];
 }
@@ -50,6 +55,8 @@ export type Update = Tick | { points: Point[] };
 
 export interface Found {
   state: Record<string, string>;
+  /** An item's counts at each `location`. `state` then has their sums. */
+  locations?: Record<string, string>[];
   problem: string | null;
   located: { shard: string; replicas: number[]; leader: number | null; history: string[] } | null;
 }

@@ -27,6 +27,42 @@ async function lookUp(kind, id, customer = "") {
   return page.locator("#found").innerText();
 }
 
+async function send(method, path, body) {
+  const answer = await fetch(`http://127.0.0.1:${PORT}/v1/${path}`, { method, body: JSON.stringify(body) });
+  assert.equal(answer.status, 200, path);
+  return answer.json();
+}
+
+async function showStatement(type, id) {
+  await page.getByLabel("Account type").selectOption(type);
+  await page.getByLabel("Account id").fill(id);
+  await press(page, "Show");
+  await shows(page, "#statement-note", id);
+}
+
+/** Runs `act`, and returns the verdict with the pods' states after each change of the page, and the texts drawn on the charts. */
+async function watch(page, act) {
+  const seen = await page.evaluateHandle(() => {
+    const [views, drawn] = [[], new Set()];
+    const texts = (selector) => Array.from(document.querySelectorAll(selector), (element) => element.textContent);
+    const look = () => views.push({ verdict: texts("#verdict")[0], states: texts("#pods .badge") });
+    new MutationObserver(look).observe(document.getElementById("pods"), { subtree: true, childList: true });
+    const { fillText } = CanvasRenderingContext2D.prototype;
+    CanvasRenderingContext2D.prototype.fillText = function (text, ...place) {
+      drawn.add(text);
+      fillText.call(this, text, ...place);
+    };
+    return { views, drawn };
+  });
+  await act();
+  return seen.evaluate(({ views, drawn }) => ({ views, drawn: [...drawn] }));
+}
+
+async function askForPods(page, pods) {
+  await page.getByLabel("Number of pods").fill(String(pods));
+  await press(page, "Change");
+}
+
 test("a pod is killed by its button, sales go on, it returns, and the books agree", async () => {
   await healthy();
   await press(page, "Start customers");
@@ -34,6 +70,7 @@ test("a pod is killed by its button, sales go on, it returns, and the books agre
   await press(page, "Kill pod 0");
   await podIs(page, 0, "down");
   await shows(page, "#verdict-what", "Pod 0 does not answer");
+  assert.match(await page.locator("#verdict-advice").innerText(), /Wait: a fault from this page ends by itself/);
   const books = await page.locator("#books").innerText();
   await page.waitForFunction((before) => {
     const text = (selector) => document.querySelector(selector).textContent;
@@ -46,11 +83,16 @@ test("a pod is killed by its button, sales go on, it returns, and the books agre
 });
 
 test("a pod is paused, cut off and slowed down, and each is named", async () => {
-  for (const [button, verdict] of [["Pause", "Pod 1 does not answer"], ["Cut off", "do not reach each other"], ["Slow down", "Pod 1: its disk is slow"]]) {
-    await press(page, `${button} pod 1`);
-    await shows(page, "#verdict-what", verdict);
-    await healthy();
-  }
+  const { views } = await watch(page, async () => {
+    for (const [button, verdict] of [["Pause", "Pod 1 does not answer"], ["Cut off", "Pod 1 is cut off"], ["Slow down", "Pod 1: its disk is slow"]]) {
+      await press(page, `${button} pod 1`);
+      await shows(page, "#verdict-what", verdict);
+      await healthy();
+    }
+  });
+  const whileCut = views.filter(({ states }) => states[1] === "cut off").map(({ verdict }) => verdict);
+  assert.ok(whileCut.length);
+  assert.deepEqual(whileCut.filter((verdict) => /detour|Healthy/.test(verdict)), []);
   await press(page, "Stop customers");
   assert.match(await page.locator("#books").innerText(), /^The books agree: [^.]*\.$/);
 });
@@ -82,7 +124,7 @@ test("ids are shown as text, and amounts with all their digits", async () => {
   const request = (await send(`orders/checkout/${order_id}`)).headers.get("kassa-request-id");
   assert.match(await lookUp("request", request), /proposes the charge/);
   assert.match(await lookUp("user", user_id), /5\.999999999999999998.*payment\/\d+.*create\nadd 10\ncharge 4\.000000000000000002/s);
-  assert.match(await lookUp("item", item_id), /Stock\n3.*stock\/\d+.*add 5\nreserve 2/s);
+  assert.match(await lookUp("item", item_id), /Available\n3.*stock\/\d+.*add 5\nreserve 2/s);
   assert.match(await lookUp("order", order_id), /Paid\nyes.*\(leads\).*checked out for 4\.000000000000000002/s);
 });
 
@@ -117,22 +159,15 @@ test("today's sums, the events and a statement show a sale and its refund", asyn
 
 test("a card order shows its total, a small debit its sign, and an order of /v1 is found in three ways", async () => {
   const customer = "c/1 & ü";
-  const send = async (method, path, body) => {
-    const answer = await fetch(`http://127.0.0.1:${PORT}/v1/customers/${encodeURIComponent(customer)}/${path}`, { method, body: JSON.stringify(body) });
-    assert.equal(answer.status, 200, path);
-    return answer.json();
-  };
+  const account = `customers/${encodeURIComponent(customer)}`;
   const lines = [{ sku: "POST", quantity: 3, unit_price: "4.95", stock: false }];
-  const { ref } = await send("PUT", "orders/1001", { lines, payment: "external", hold_seconds: 900 });
-  await send("POST", "orders/1001/capture", { reference: "pay_81" });
-  await send("PUT", "orders/1001/refunds/r1", { amount: "0.5", reason: "late" });
-  await send("PUT", "adjustments/gift", { delta: "1000", reason: "gift" });
-  await send("PUT", "adjustments/fee", { delta: "-0.75", reason: "fee" });
+  const { ref } = await send("PUT", `${account}/orders/1001`, { lines, payment: "external", hold_seconds: 900 });
+  await send("POST", `${account}/orders/1001/capture`, { reference: "pay_81" });
+  await send("PUT", `${account}/orders/1001/refunds/r1`, { amount: "0.5", reason: "late" });
+  await send("PUT", `${account}/adjustments/gift`, { delta: "1000", reason: "gift" });
+  await send("PUT", `${account}/adjustments/fee`, { delta: "-0.75", reason: "fee" });
 
-  await page.getByLabel("Account type").selectOption("customer");
-  await page.getByLabel("Account id").fill(customer);
-  await press(page, "Show");
-  await shows(page, "#statement-note", customer);
+  await showStatement("customer", customer);
   assert.deepEqual((await rows()).slice(0, 5).map((row) => row.split("\t").slice(1).join(" | ")), [
     "fee | wallet.adjusted | -0.75 | 999.25",
     "gift | wallet.adjusted | +1,000 | 1,000",
@@ -152,30 +187,100 @@ test("a card order shows its total, a small debit its sign, and an order of /v1 
 });
 
 test("today's sums show each currency", async () => {
-  const send = async (method, path, body) => {
-    const answer = await fetch(`http://127.0.0.1:${PORT}/v1/customers/traveller/orders/${path}`, { method, body: JSON.stringify(body) });
-    assert.equal(answer.status, 200, path);
-  };
+  const orders = "customers/traveller/orders";
   // The sums begin again at midnight.
   const day = () => new Date().getUTCDate();
   const firstDay = day();
   const showsToday = (selector, text) => shows(page, selector, text).catch((error) => assert.notEqual(day(), firstDay, error));
   for (const [id, currency, unit_price] of [["1", "GBP", "3.90"], ["2", "EUR", "1200"], ["3", undefined, "2"]]) {
-    await send("PUT", id, { lines: [{ sku: "POST", quantity: 1, unit_price, stock: false }], currency, payment: "external" });
+    await send("PUT", `${orders}/${id}`, { lines: [{ sku: "POST", quantity: 1, unit_price, stock: false }], currency, payment: "external" });
   }
-  await send("PUT", "2/refunds/r1", { amount: "7.25", settled: true, reason: "dispute" });
-  await send("POST", "2/refunds/r1/void", { reason: "won" });
+  await send("PUT", `${orders}/2/refunds/r1`, { amount: "7.25", settled: true, reason: "dispute" });
+  await send("POST", `${orders}/2/refunds/r1/void`, { reason: "won" });
   await showsToday("#today-sold", /^1,200 EUR \+ 3\.9 GBP \+ [\d,.]+ without a currency$/);
   await showsToday("#today-refunded", /^7\.25 EUR( \+ [\d,.]+ without a currency)?$/);
   await showsToday("#today-refunds", /, less 7\.25 EUR voided$/);
 });
 
+test("an item shows all its counts, in total and by location, and a hold is no sale", async () => {
+  const place = (id, sku, quantity, location, terms) =>
+    send("PUT", `customers/packer/orders/${id}`, { lines: [{ sku, quantity, location }], payment: "external", ...terms });
+  await send("PUT", "items/LAMP %231", { price: "50", locations: ["amsterdam", "berlin"] });
+  for (const [location, delta] of [["amsterdam", 12], ["berlin", 8]]) {
+    await send("PUT", `items/LAMP %231/adjustments/${location}`, { delta, location, reason: "delivery" });
+  }
+  await place("a", "LAMP #1", 3, "amsterdam", { ship: true });
+  await place("b", "LAMP #1", 2, "berlin", { hold_seconds: 900 });
+  await send("PUT", "items/VASE", { price: "9" });
+  await send("PUT", "items/VASE/adjustments/1", { delta: 1200, reason: "delivery" });
+  await place("c", "VASE", 4, undefined, { hold_seconds: 900 });
+  // An audit waits until stock has confirmed every purchase.
+  shop.run("audit");
+
+  const counts = async () => (await page.locator("#found .units").allInnerTexts()).map((text) => text.replaceAll("\n", " "));
+  const lamp = await lookUp("item", "LAMP #1");
+  assert.deepEqual(await counts(), [
+    "In total Available 15 Reserved 0 Held 2 Committed 3 On hand 20",
+    "At the unnamed location Available 0 Reserved 0 Held 0 Committed 0 On hand 0",
+    "At amsterdam Available 9 Reserved 0 Held 0 Committed 3 On hand 12",
+    "At berlin Available 6 Reserved 0 Held 2 Committed 0 On hand 8",
+  ]);
+  assert.match(lamp, /\ncommit 3 at amsterdam for order a\n.*hold 2 at berlin for order b$/s);
+  await looksRight(page, "locations");
+  assert.match(await lookUp("item", "VASE"), /\nreserve 4 for order c\nhold 4 for order c$/);
+  assert.deepEqual(await counts(), ["In total Available 1,196 Reserved 0 Held 4 Committed 0 On hand 1,200"]);
+  await send("POST", "customers/packer/orders/c/capture", { reference: "pay_82" });
+  await lookUp("user", "packer");
+  assert.match(await lookUp("item", "VASE"), /\nhold 4 for order c\nsell 4 for order c$/);
+});
+
+test("the field for a location says its form", async () => {
+  await showStatement("location", "LAMP");
+  assert.equal(await page.getByLabel("Account id").getAttribute("placeholder"), "SKU/location");
+  await shows(page, "#statement-note", "Write a location as SKU/location");
+  for (const id of ["LAMP #1/berlin", "LAMP%20%231/berlin"]) {
+    await showStatement("location", id);
+    assert.match((await rows())[0], /\tb\tstock\.held\t–\t8 \(2 held\)$/);
+  }
+});
+
+test("no amount is cut off, at any width", async () => {
+  const order = "customers/ann/orders/an-order-with-a-long-id";
+  await send("PUT", "customers/ann", {});
+  await send("PUT", "customers/ann/adjustments/1", { delta: "1200000.000000000000000001", reason: "a gift with a long reason" });
+  await send("PUT", "customers/ann/adjustments/2", { delta: "1216.85", currency: "EUR", reason: "gift" });
+  await send("PUT", "items/CUP", { prices: { EUR: "1200" } });
+  await send("PUT", "items/CUP/adjustments/1", { delta: 5, reason: "delivery" });
+  await send("PUT", order, { lines: [{ sku: "CUP", quantity: 1 }], currency: "EUR", payment: "wallet", ship: true });
+  await send("PUT", `${order}/shipments/1`, {});
+  await send("POST", `${order}/shipments/1/void`, { reason: "still here" });
+  await showStatement("customer", "ann");
+  await shows(page, "#event-rows tr:has-text('order.shipment_voided')", "16.85 EUR");
+  for (const width of [320, 390, 900, 1140, 1920, 1280]) {
+    await page.setViewportSize({ width, height: 900 });
+    const wrong = await page.locator(".entries").evaluateAll((boxes) =>
+      boxes.flatMap((box) =>
+        [...box.querySelectorAll("td.amount")].flatMap((cell) => {
+          const text = new Range();
+          text.selectNodeContents(cell);
+          const isCut = text.getBoundingClientRect().right > box.getBoundingClientRect().left + box.clientWidth + 1;
+          // Only a number that is too long for any column may take two lines.
+          const number = cell.firstChild?.data.split(" ")[0] ?? "";
+          if (number) text.setEnd(cell.firstChild, number.length);
+          return isCut || (number.length < 10 && text.getClientRects().length > 1) ? cell.textContent : [];
+        }),
+      ),
+    );
+    assert.deepEqual(wrong, [], `at ${width} px`);
+  }
+});
+
 test("right-to-left ids keep their quantities in kassa's own sentences", async () => {
-  const send = async (method, path, body) => (await fetch(`http://127.0.0.1:${PORT}/${path}`, { method, body })).json();
-  const { order_id } = await send("POST", "orders/create/anybody");
+  const post = async (path) => (await fetch(`http://127.0.0.1:${PORT}/${path}`, { method: "POST" })).json();
+  const { order_id } = await post("orders/create/anybody");
   for (const [sku, units] of [["ספל", 7], ["צלחת", 5]]) {
-    await send("PUT", `v1/items/${sku}`, '{"price": "1"}');
-    await send("POST", `orders/addItem/${order_id}/${sku}/${units}`);
+    await send("PUT", `items/${sku}`, { price: "1" });
+    await post(`orders/addItem/${order_id}/${sku}/${units}`);
   }
   await lookUp("order", order_id);
   await isDrawnInOrder(page.locator("#found dd", { hasText: "×" }));
@@ -237,15 +342,81 @@ test("a lost disk is replaced", async () => {
   await healthy();
 });
 
-test("the cluster grows, and a size that is impossible is refused with the reason", async () => {
-  for (const [pods, selector, text] of [["2", "#notice", "2 pods are too few"], ["5", "#moves", "The data moves to 5 pods"]]) {
-    await page.getByLabel("Number of pods").fill(pods);
-    await press(page, "Change");
-    await press(page, "Confirm");
-    await shows(page, selector, text);
+test("with all pods killed, their cards and their number stay", async () => {
+  for (const pod of [0, 1, 2]) await page.locator(`[aria-label="Pod ${pod}"] .faults :first-child[aria-disabled=false]`).waitFor();
+  await Promise.all([0, 1, 2].map((pod) => fetch(`${shop.url}/try/kill/${pod}`, { method: "POST" })));
+  await shows(page, "#verdict-what", "No pod answers");
+  await page.reload();
+  await shows(page, "#verdict-what", "No pod answers");
+  assert.deepEqual(await page.locator("#pods .badge").allTextContents(), ["down", "down", "down"]);
+  assert.equal(await page.getByLabel("Number of pods").inputValue(), "3");
+  await askForPods(page, 4);
+  await shows(page, "#scale-refusal", "No pod answers");
+  await healthy();
+});
+
+test("a number of pods that cannot be had is refused before the confirmation", async () => {
+  for (const [pods, reason] of [[2, "needs at least 3 pods"], [3, "is 3 already"], [17, "at most 16 pods"]]) {
+    await askForPods(page, pods);
+    await shows(page, "#scale-refusal", reason);
+    assert.equal(await page.locator("#confirm").isVisible(), false);
   }
-  await shows(page, "#moves-now", /(stock|payment)\/\d+: pod [0-2] → [34]/);
-  await looksRight(page, "growing");
-  await page.locator("#moves").waitFor({ state: "hidden" });
+});
+
+test("the page obeys the limits that a pod tells, and leaves the refusal to a pod that tells none", async () => {
+  const told = (await (await fetch(`${shop.url}/events?once`)).text()).trim().split("\n\n").at(-1);
+  const { overview: { pods_min, pods_max, why_not_scaled, why_not_larger, ...older }, ...update } = JSON.parse(told.slice("data:".length));
+  assert.deepEqual([pods_min, pods_max, why_not_scaled, why_not_larger], [3, 16, null, null]);
+  const other = await shop.visit();
+  for (const [limits, pods, selector, text] of [
+    [{ pods_max: 4 }, 4, "#confirm-title", "Change from 3 to 4 pods?"],
+    [{ why_not_scaled: "`kubectl scale` changes it" }, 4, "#scale-refusal", "Nothing was changed. kubectl scale changes it."],
+    [{}, 2, "#confirm-title", "Change from 3 to 2 pods?"],
+  ]) {
+    const body = `data: ${JSON.stringify({ ...update, overview: { ...older, ...limits } })}\n\n`;
+    await other.route("**/events", (route) => route.fulfill({ contentType: "text/event-stream", body }));
+    await other.reload();
+    await other.locator("#pods .badge").first().waitFor();
+    await askForPods(other, pods);
+    await shows(other, selector, text);
+  }
+  await press(other, "Confirm");
+  await shows(other, "#notice", "2 pods are too few");
+  await other.close();
+});
+
+test("the cluster grows, and a new pod that has not started yet is not said to be down", async (t) => {
+  const own = await shop.visit(`http://127.0.0.1:${PORT + 100}`);
+  t.after(() => own.close());
+  await podIs(own, 2, "ready");
+  const { views, drawn } = await watch(own, async () => {
+    // While `kassa up` is paused, nobody starts the new pods.
+    shop.up.kill("SIGSTOP");
+    try {
+      await askForPods(own, 5);
+      await press(own, "Confirm");
+      await podIs(own, 4, "awaited");
+      await shows(own, "#verdict-what", "Pod 3 is new, and does not answer yet");
+    } finally {
+      shop.up.kill("SIGCONT");
+    }
+    await shows(own, "#moves", "The data moves to 5 pods");
+    await shows(own, "#moves-now", /(stock|payment)\/\d+: pod [0-2] → [34]/);
+    await looksRight(own, "growing");
+    await own.locator("#moves").waitFor({ state: "hidden" });
+    await podIs(own, 4, "ready");
+  });
+  assert.deepEqual(drawn.filter((text) => /pod [34] (down|cut off)/.test(text)), []);
+  assert.deepEqual(views.filter(({ verdict, states }) => verdict.includes("pods are ready") && states.includes("joining")), []);
+});
+
+test("the cluster shrinks, and no pod is said to join", async () => {
   await podIs(page, 4, "ready");
+  const { views } = await watch(page, async () => {
+    await askForPods(page, 3);
+    await press(page, "Confirm");
+    await podIs(page, 4, "leaving");
+    await page.locator("#pods article").nth(4).waitFor({ state: "detached" });
+  });
+  assert.deepEqual(views.filter(({ states }) => states.includes("joining")), []);
 });

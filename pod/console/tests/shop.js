@@ -42,6 +42,7 @@ export async function openShop(port, rights = [], settings = {}, archive = null,
     url,
     tokens,
     run,
+    up,
     data: join(cwd, "kassa-data"),
     /** The page, and any tab beside it, may ask only for addresses that begin with `within`. */
     async visit(at = url, within = at, options = {}) {

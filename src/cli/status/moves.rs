@@ -44,5 +44,9 @@ mod tests {
         assert!(told.contains("30 shards") && told.contains("0:48 1:48 2:40 3:2 4:6"), "{told}");
         planner.plan.left_to_move = Some(0);
         assert_eq!((left(&[&planner]), state(&planner, 3)), (None, "ready"));
+
+        let held = [(0, 28), (1, 29), (2, 29), (3, 29), (4, 29)].into();
+        planner.plan = PlanStatus { pods: 3, held, left_to_move: Some(58), ..PlanStatus::default() };
+        assert_eq!([0, 3].map(|pod| state(&planner, pod)), ["ready", "leaving"]);
     }
 }

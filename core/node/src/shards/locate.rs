@@ -41,14 +41,15 @@ pub struct Located {
 impl Shards {
     /// What this pod knows of an entity that lives in `shard`.
     pub(crate) fn locate(&mut self, entity: &Entity, shard: Shard, routes: &Routes) -> Located {
-        let (replica, mut reserved) = (self.group(shard).map(|group| group.replica()), Vec::new());
+        let replica = self.group(shard).map(|group| group.replica());
         let applied = replica.map(Replica::applied);
         let history = match entity {
             Entity::User(user) => {
                 replica.map(|it| latest(it, |command: payment::Command| command.describe(user)))
             }
             Entity::Item(item) => {
-                replica.map(|it| latest(it, |command: stock::Command| command.describe(item, &mut reserved)))
+                let mut history = stock::History::of(item);
+                replica.map(|it| latest(it, |command| history.describe(command)))
             }
             Entity::Order(order) => self.payment.get_mut(shard.no).and_then(|payment| {
                 Some(cart_history(&payment.carts.load(order, payment.service.machine().order_batch(order))?))
@@ -67,8 +68,11 @@ impl Shards {
     }
 }
 
-/// Describes the most recent commands in the replica's log, oldest first. Skips those for which `describe` returns `None`.
-fn latest<C: DeserializeOwned>(replica: &Replica, describe: impl FnMut(C) -> Option<String>) -> Vec<String> {
+/// Describes the most recent commands in the replica's log, oldest first. `describe` gives the lines of one command.
+fn latest<C: DeserializeOwned, L: IntoIterator<Item = String>>(
+    replica: &Replica,
+    describe: impl FnMut(C) -> L,
+) -> Vec<String> {
     let mut bytes = 0;
     let latest = replica.history().take_while(|entry| {
         bytes += entry.weight_bytes();
@@ -78,7 +82,7 @@ fn latest<C: DeserializeOwned>(replica: &Replica, describe: impl FnMut(C) -> Opt
         let Body::Commands(commands) = &entry.body else { return Vec::new() };
         decode(commands)
     });
-    commands.filter_map(describe).collect()
+    commands.flat_map(describe).collect()
 }
 
 fn cart_history(set: &CartSet) -> Vec<String> {

@@ -230,42 +230,4 @@ impl Command {
         };
         matches!(adjustment.units, Recount::To(_)).then(|| sku.at(&adjustment.location))
     }
-
-    /// Describes for operators how the command affects this item. `reserved` tracks the item's open reservations from
-    /// one call to the next.
-    pub fn describe(self, id: &ItemId, reserved: &mut Vec<(TxnId, u64)>) -> Option<String> {
-        let mut end = |txns: &[TxnId]| {
-            let ended = reserved.extract_if(.., |(txn, _)| txns.contains(txn));
-            ended.map(|(_, units)| units).reduce(u64::saturating_add)
-        };
-        Some(match self {
-            _ if self.item().is_some_and(|item| item != id) => return None,
-            Self::Create { price, .. } => format!("create at {price}"),
-            Self::Add { units, .. } | Self::AddBy { units, .. } => format!("add {units}"),
-            Self::Subtract { units, .. } | Self::SubtractBy { units, .. } => format!("subtract {units}"),
-            Self::Put { row, .. } if row.keeps_price => "change the item".to_owned(),
-            Self::Put { row, .. } => format!("set the price to {}", row.price),
-            Self::Adjust { adjustment, .. } => format!("adjustment {}", adjustment.id),
-            Self::Deliver { deliveries, .. } => {
-                let own = deliveries.iter().filter(|it| it.lines.iter().any(|(item, _)| item == id));
-                let orders =
-                    own.map(|it| it.cause.order.id.to_string()).reduce(|all, next| all + ", " + &next);
-                format!("move the units of order {}", orders?)
-            }
-            Self::Confirm { txns, .. } => format!("sell {} reserved", end(&txns)?),
-            Self::ConfirmAll { txns, .. } => format!("sell {} reserved", end(&txns)?),
-            Self::Release { txns, .. } => format!("release {} reserved", end(&txns)?),
-            Self::Reserve { txn, lines, .. }
-            | Self::ReserveFor { txn, lines, .. }
-            | Self::Lock { txn, lines, .. } => {
-                let &(_, units) = lines.iter().find(|(item, _)| item == id)?;
-                // A coordinator may repeat a `Reserve`, which must count only once.
-                end(&[txn]);
-                reserved.push((txn, units));
-                format!("reserve {units} for checkout {txn}")
-            }
-            Self::Watermark(_) | Self::Load(_) | Self::Find(_) | Self::Nothing => return None,
-            Self::Clock(_) | Self::Trim(_) => return None,
-        })
-    }
 }

@@ -71,6 +71,7 @@ impl Feed {
         // For each pod, the second up to which this task has fetched all of that pod's sales figures.
         let mut known: BTreeMap<u8, u64> = BTreeMap::new();
         let mut known_until = 0;
+        let mut overview = Overview::new(&[]);
         loop {
             while self.events.is_closed() {
                 self.opened.notified().await;
@@ -80,9 +81,9 @@ impl Feed {
             let reports = source.reports(seconds).await;
             self.history.lock().add(now_s, &reports);
             let points = self.history.lock().points(now_s.saturating_sub(seconds));
-            let (overview, demo) = (Overview::new(&reports), source.demo());
+            overview = overview.followed_by(&reports);
             self.events.send_replace(event(
-                &json!({"now_s": now_s, "overview": overview, "trial": demo, "points": points}),
+                &json!({"now_s": now_s, "overview": overview, "trial": source.demo(), "points": points}),
             ));
             known_until = now_s;
             for report in &reports {

@@ -1,6 +1,6 @@
 //! The console's look-up of one order, user or item: its state as a shop would read it, where it is stored, and its history.
 //!
-//! Amounts are text here, since JavaScript would round them.
+//! Amounts and counts are text here, since JavaScript would round them.
 
 use super::cluster::Cluster;
 use axum::extract::rejection::QueryRejection;
@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::iter::once;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,6 +36,9 @@ pub type All = State<Arc<Cluster>>;
 #[derive(Serialize)]
 struct Found {
     state: Value,
+    /// An item's counts at each location. Its `state` has their sums.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    locations: Vec<Value>,
     problem: Option<Cow<'static, str>>,
     located: Option<Located>,
 }
@@ -92,8 +96,17 @@ async fn find(all: &Cluster, entity: Entity) -> Found {
     // A `V1` refusal also means that the item exists. `FindItem` serves the routes that predate `/v1` and know no currencies, so
     // it refuses an item whose prices all name a currency.
     let exists = matches!(read, Outcome::Done(_) | Outcome::Refused(Refusal::V1(_)));
-    let (state, problem) = if exists && let Some(account) = extended_account(all, &entity).await {
-        (account_state(account), None)
+    let account = if exists { account(all, &entity).await } else { Ok(None) };
+    let mut locations = Vec::new();
+    let (state, problem) = if let Err(problem) = account {
+        (json!({}), Some(problem.detail))
+    } else if let Ok(Some(ItemOrCustomer::Item(item))) = account {
+        locations = units(&item).map(|(id, at)| with_counts(json!({"location": id}), &[at])).collect();
+        (item_state(&item), None)
+    } else if let Ok(Some(ItemOrCustomer::Customer(it))) = account
+        && !it.balances.is_empty()
+    {
+        (json!({"credit": it.balance, "balances": amounts(&it.balances)}), None)
     } else if let Outcome::Done(Answer::Order(it)) = read {
         let items: Vec<String> = it.items.iter().map(|(item, units)| format!("{units} × {item}")).collect();
         let paid = if it.paid { "yes" } else { "no" };
@@ -104,48 +117,59 @@ async fn find(all: &Cluster, entity: Entity) -> Found {
     } else if let Outcome::Done(Answer::User { credit, .. }) = read {
         (json!({"credit": credit.to_string()}), None)
     } else if let Outcome::Done(Answer::Item { stock, price, .. }) = read {
-        (json!({"stock": stock.to_string(), "price": price.to_string()}), None)
+        (json!({"available": stock.to_string(), "price": price.to_string()}), None)
     } else if let Outcome::Refused(Refusal::OrderNotFound(id)) = read {
         let why = format!("there is no order \"{id}\": if that is your shop's own id, name its customer too");
         (json!({}), Some(why.into()))
     } else {
         (json!({}), outcome::tell(read).err().map(|problem| problem.detail))
     };
-    Found { state, problem, located: all.locate(entity).await }
+    Found { state, locations, problem, located: all.locate(entity).await }
 }
 
-/// Reads the account of a user or an item. Returns it only if it has data that the routes before `/v1` cannot show, such as
-/// currencies or locations.
-async fn extended_account(all: &Cluster, entity: &Entity) -> Option<ItemOrCustomer> {
+/// Reads the account of a user or an item, which has what the routes before `/v1` cannot show, such as holds, currencies and
+/// locations. A cluster without a ledger has no accounts.
+async fn account(all: &Cluster, entity: &Entity) -> Result<Option<ItemOrCustomer>, Problem> {
     let (module, id) = match entity {
         Entity::Item(ItemId(id)) => (Module::Stock, id),
         Entity::User(UserId(id)) => (Module::Payment, id),
-        Entity::Order(_) => return None,
+        Entity::Order(_) => return Ok(None),
     };
-    let pod = Pod::new(&all.sources.handle, LOOKUP_WAIT).ok()?;
-    let account = pages::find(&pod, module, std::slice::from_ref(id)).await.ok()?.pop()?;
-    account.is_extended().then(|| account.into())
+    let Ok(pod) = Pod::new(&all.sources.handle, LOOKUP_WAIT) else { return Ok(None) };
+    Ok(pages::find(&pod, module, std::slice::from_ref(id)).await?.pop().map(Into::into))
 }
 
-fn account_state(account: ItemOrCustomer) -> Value {
-    let list = |amounts: BTreeMap<String, String>| {
-        amounts.iter().map(|(currency, amount)| format!("{amount} {currency}")).collect::<Vec<_>>().join(", ")
-    };
-    match account {
-        ItemOrCustomer::Customer(it) => json!({"credit": it.balance, "balances": list(it.balances)}),
-        ItemOrCustomer::Item(it) => {
-            let locations: Vec<_> =
-                it.locations.iter().map(|(id, at)| format!("{} at {id}", at.available)).collect();
-            json!({
-                "stock": it.available.to_string(),
-                "committed": it.committed.to_string(),
-                "locations": locations.join(", "),
-                "price": if it.has_price { it.price } else { String::new() },
-                "prices": list(it.prices),
-                "for sale": if it.for_sale { "yes" } else { "no" },
-            })
-        }
+fn amounts(by_currency: &BTreeMap<String, String>) -> String {
+    by_currency.iter().map(|(currency, amount)| format!("{amount} {currency}")).collect::<Vec<_>>().join(", ")
+}
+
+/// The names of the counts, as in `/v1`.
+const COUNTS: [&str; 5] = ["available", "reserved", "held", "committed", "on_hand"];
+type Counts = [u64; COUNTS.len()];
+
+/// The counts of each location, first those of the unnamed one, whose id is empty.
+fn units(item: &shapes::Item) -> impl Iterator<Item = (&str, Counts)> {
+    let named = item.locations.iter();
+    once(("", [item.available, item.reserved, item.held, item.committed, item.on_hand])).chain(
+        named.map(|(id, at)| (id.as_str(), [at.available, at.reserved, at.held, at.committed, at.on_hand])),
+    )
+}
+
+/// Adds to `object` each count's sum over `locations`.
+fn with_counts(mut object: Value, locations: &[Counts]) -> Value {
+    for (at, name) in COUNTS.into_iter().enumerate() {
+        object[name] = locations.iter().map(|counts| u128::from(counts[at])).sum::<u128>().to_string().into();
     }
+    object
+}
+
+fn item_state(item: &shapes::Item) -> Value {
+    let state = json!({
+        "price": if item.has_price { item.price.as_str() } else { "" },
+        "prices": amounts(&item.prices),
+        "for sale": if item.for_sale { "yes" } else { "no" },
+    });
+    with_counts(state, &units(item).map(|(_, counts)| counts).collect::<Vec<_>>())
 }
 
 /// Looks up an order of `/v1`, which is stored with its customer.
@@ -161,10 +185,11 @@ async fn find_placed(all: &Cluster, locator: Locator) -> Found {
         None => None,
     };
     let located = located.map(|it| Located { history: read.as_ref().map(history).unwrap_or_default(), ..it });
-    match read {
-        Ok(order) => Found { state: state(order), problem: None, located },
-        Err(problem) => Found { state: json!({}), problem: Some(problem.detail), located },
-    }
+    let (state, problem) = match read {
+        Ok(order) => (state(order), None),
+        Err(problem) => (json!({}), Some(problem.detail)),
+    };
+    Found { state, locations: Vec::new(), problem, located }
 }
 
 async fn read_placed(all: &Cluster, locator: Locator) -> Result<Order, Problem> {

@@ -30,6 +30,7 @@ mod peers;
 pub mod process;
 pub mod report;
 mod routes;
+mod sizes;
 pub mod trace;
 pub mod upgrade;
 pub mod vitals;

@@ -2,7 +2,10 @@
 
 use super::builds::{self, Builds};
 use super::findings::{self, Finding};
-use super::report::{Disk, HISTORY_S, Report, Sales, is_heard, last_backup, planner, silent};
+use super::report::{
+    Disk, HISTORY_S, Report, Sales, is_awaited, is_cut_off, is_heard, last_backup, planner, silent,
+};
+use super::sizes::Sizes;
 use kassa_contract::status::{Move, Status};
 use kassa_contract::zone::{Zone, ZoneStatus};
 use serde::Serialize;
@@ -22,6 +25,8 @@ pub struct Overview {
     wanted: u8,
     /// Why the console refuses to raise that number, if it does.
     why_not_larger: Option<String>,
+    #[serde(flatten)]
+    sizes: Sizes,
     left_to_move: u16,
     moves: Vec<Move>,
 }
@@ -52,16 +57,16 @@ impl Overview {
         let ZoneStatus { pods: zones, critical: critical_zones, .. } =
             planner(&statuses).map(|status| status.zones.clone()).unwrap_or_default();
         let answering = reports.iter().map(|report @ Report { status, .. }| {
-            let is_alone = !status.peers.is_empty() && status.peers.iter().all(|peer| !peer.up);
-            let state = if is_alone { "cut off" } else { status.state(&plan) };
+            let state = if is_cut_off(&statuses, report) { "cut off" } else { status.state(&plan) };
             Pod { pod: status.pod, state, figures: Some(PodDetails::new(report)) }
         });
         let silent = silent(&statuses).into_iter().map(|pod| {
             let is_empty =
                 statuses.iter().flat_map(|status| &status.waiting).any(|waiting| waiting.pod == pod);
             let state = match is_heard(&statuses, pod) {
-                true => "late",
                 false if is_empty => "empty disk",
+                _ if is_awaited(&statuses, pod) => "awaited",
+                true => "late",
                 false => "down",
             };
             Pod { pod, state, figures: None }
@@ -78,9 +83,20 @@ impl Overview {
             critical_zones,
             wanted: plan.pods,
             why_not_larger: reports.first().and_then(|report| crate::loss::why_not_larger(&report.settings)),
+            sizes: Sizes::of(reports),
             left_to_move,
             moves: plan.moves,
         }
+    }
+
+    /// The next overview. If no pod answers, only this one knows which pods there are.
+    pub fn followed_by(self, reports: &[Report]) -> Self {
+        let next = Self::new(reports);
+        if !reports.is_empty() {
+            return next;
+        }
+        let pods = self.pods.into_iter().map(|Pod { pod, .. }| Pod { pod, state: "down", figures: None });
+        Self { pods: pods.collect(), zones: self.zones, wanted: self.wanted, ..next }
     }
 }
 

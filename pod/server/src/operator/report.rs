@@ -3,7 +3,7 @@
 use kassa_books::shapes;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
-use kassa_contract::status::{LinkStatus, Status};
+use kassa_contract::status::{LinkStatus, PeerStatus, Status};
 use kassa_node::counts::Histogram;
 use kassa_protocols::collect::CollectTree;
 use serde::{Deserialize, Serialize};
@@ -11,6 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How many seconds of history the charts show.
 pub const HISTORY_S: u64 = 15 * 60;
+/// A pod that hears nobody for this long is cut off. That is a second sooner than a single link counts as cut, since the last
+/// messages on a pod's links are not of the same moment.
+const CUT_OFF_AFTER_MS: u64 = 2_500;
 /// The key under which [`Report::settings`] holds the pod's version of kassa.
 pub const VERSION: &str = "version";
 
@@ -142,6 +145,25 @@ pub fn silent(statuses: &[&Status]) -> BTreeSet<u8> {
 #[must_use]
 pub fn is_heard(statuses: &[&Status], pod: u8) -> bool {
     statuses.iter().any(|status| status.hears(pod))
+}
+
+/// Whether the cluster grows to include `pod`, and does not depend on it yet.
+#[must_use]
+pub fn is_awaited(statuses: &[&Status], pod: u8) -> bool {
+    planner(statuses).is_some_and(|status| status.plan.awaits(pod))
+}
+
+/// Whether the pod of `report` belongs to the cluster, and has lost all its links.
+#[must_use]
+pub fn is_cut_off(statuses: &[&Status], Report { status, links, .. }: &Report) -> bool {
+    let is_lost = |link: &LinkStatus| match link.heard_ms_ago {
+        Some(ago) => {
+            ago >= CUT_OFF_AFTER_MS || status.peers.contains(&PeerStatus { pod: link.pod, up: false })
+        }
+        // A pod that has just started has not dialled yet.
+        None => link.error.is_some(),
+    };
+    !links.is_empty() && links.iter().all(is_lost) && !is_awaited(statuses, status.pod)
 }
 
 /// For each module, the number of shards whose every copy is on a pod that is down. No status lists those.

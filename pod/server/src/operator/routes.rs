@@ -5,7 +5,7 @@ use super::console;
 use super::lookup::{self, All};
 use super::metrics::{self, Sources};
 use super::report::Report;
-use super::upgrade;
+use super::{sizes, upgrade};
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
@@ -180,17 +180,14 @@ async fn scale(
     let Query(Modules { payment, stock }) = modules.map_err(wrong)?;
     let known = handle.board().newest().map(|(_, figures)| figures.status.plan.pods.to_string());
     if let Some(name) = statefulset.filter(|_| known.as_ref() != Some(&pods)) {
-        let how =
-            format!("`kubectl scale statefulset {name} --replicas={pods}` changes the number of pods here");
-        return Err(Problem::new(Code::NotScaled, how));
+        return Err(Problem::new(Code::NotScaled, sizes::use_kubectl(&name, &pods)));
     }
     let Ok(number) = pods.parse() else {
         return Err(Problem::new(Code::NotScaled, "the number of pods is from 1 to 255"));
     };
     let scale = Scale { pods: number, payment, stock };
     if handle.board().newest().is_some_and(|(_, figures)| needs_higher_level(&figures.status, scale)) {
-        let why = "at cluster level 1, shards with 6 or more replicas cannot move: run `kassa upgrade` first";
-        return Err(Problem::new(Code::NotScaled, why));
+        return Err(Problem::new(Code::NotScaled, sizes::NEEDS_HIGHER_LEVEL));
     }
     require_started(&handle)?;
     let request = Request::new(Op::Scale(scale), OpId(rand::random()));
@@ -205,17 +202,13 @@ async fn scale(
     answer
 }
 
-/// Whether `scale` must be refused until the cluster is upgraded from level 1. Builds of level 1 cannot decode a list of more
-/// than six replicas. A shard has one extra replica while it moves, so at that level a shard with six or more cannot move.
+/// Whether `scale` must be refused until the cluster is upgraded from level 1.
 fn needs_higher_level(status: &Status, scale: Scale) -> bool {
-    const MEMBERS_MAX_OF_LEVEL_1: usize = 6;
     let plan = &status.plan;
     let asked =
         [(Some(scale.pods), plan.pods), (scale.payment, plan.payment_pods), (scale.stock, plan.stock_pods)];
     let moves_data = asked.into_iter().any(|(asked, now)| asked.is_some_and(|asked| asked != now));
-    let of_modules = status.shards.iter().filter(|shard| shard.module != "cluster");
-    let replicas = of_modules.map(|shard| shard.replicas.len()).min();
-    status.level == Level::FIRST && moves_data && replicas >= Some(MEMBERS_MAX_OF_LEVEL_1)
+    moves_data && sizes::cannot_move_shards(status)
 }
 
 /// Parses a pod's number from a path.

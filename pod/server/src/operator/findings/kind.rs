@@ -47,13 +47,15 @@ kinds! {
         "Give the pod its disk back, or replace the disk. Do not stop another pod meanwhile.";
     PodSilent: "It is down, paused or cut off. The others sell on while they are a majority.",
         "Start it, or read the end of its log. Do not stop another pod meanwhile.";
+    PodCutOff: "It runs, but cannot sell. The others sell on while they are a majority.",
+        "Check its network, the addresses in `peers`, and its certificate. Do not stop another pod meanwhile.";
     DiskFull: "A pod stops itself when it cannot write.",
         "Make room on the disk, or enlarge the volume. Never delete files of a pod's stores.";
     BackupDamaged: "A restore may fail. `kassa backup` has found files missing or changed, and has not finished a new range of times yet.",
         "Read what `kassa backup` says, and run it again if it has ended. Turn off whatever deletes files of the backup, such as an expiry rule.";
-    LinkOneWay: "Their messages take a detour through a third pod. Sales stop if that one fails.",
+    LinkOneWay: "Their messages take a detour if a third pod reaches both. Sales stop if that one fails.",
         "Check firewalls and network policies in this direction, and the address in `peers`.";
-    LinkCut: "Their messages take a detour through a third pod. A pod that reaches nobody cannot sell.",
+    LinkCut: "Their messages take a detour if a third pod reaches both. Otherwise only the side with a majority sells.",
         "Check the network between them, the addresses in `peers`, and their certificates.";
     DiskSlow: "A checkout waits for two syncs, one after the other. A pod that is much slower than the rest gives its leaders away.",
         "Find out what else uses the disk, or move the pod to a faster one.";
@@ -85,6 +87,8 @@ kinds! {
         "Set `cluster.zone` on every pod. During a rolling update, wait for its end.";
     ZonesPending: "The replicas are not spread over the zones yet. They move by themselves, while the shop sells.",
         "Wait, and start any pod that is down. `kassa status` shows what is left to move.";
+    PodAwaited: "The cluster grows. This pod holds no data yet, so sales do not depend on it.",
+        "Wait. If it stays, check that the pod was started, and read the end of its log.";
     PodLate: "Its messages reach other pods, so it is not down. It is overloaded, or has paused just now.",
         "Ask again. If it stays, check the processor and the disk of its machine.";
     OtherCluster = -2: "Two clusters share these addresses. A customer who reaches the other one sees other orders and other stock.",

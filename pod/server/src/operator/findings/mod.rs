@@ -8,7 +8,9 @@ pub mod zones;
 pub use cluster::of_statuses;
 pub use kind::{Finding, Kind};
 
-use super::report::{BACKUP_DAMAGED_MS, Disk, Report, Usage, VERSION, is_heard, silent};
+use super::report::{
+    BACKUP_DAMAGED_MS, Disk, Report, Usage, VERSION, is_awaited, is_cut_off, is_heard, silent,
+};
 use kassa_contract::status::{LinkStatus, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,16 +43,15 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
     let mut found = of_statuses(&statuses, now_s);
     let silent = silent(&statuses);
-    let down: BTreeSet<u8> = silent.iter().copied().filter(|&pod| !is_heard(&statuses, pod)).collect();
-    let all = silent.len() + reports.len();
-    if 2 * down.len() >= all && !zones::can_spare(&statuses, &down) {
+    let missed = || silent.iter().copied().filter(|&pod| !is_awaited(&statuses, pod));
+    let down: BTreeSet<u8> = missed().filter(|&pod| !is_heard(&statuses, pod)).collect();
+    let all = missed().count() + statuses.iter().filter(|it| !is_awaited(&statuses, it.pod)).count();
+    if !down.is_empty() && 2 * down.len() >= all && !zones::can_spare(&statuses, &down) {
         found.push(Kind::Minority.found(format!("{} of {all} pods do not answer", down.len())));
     }
     found.extend(silent.into_iter().map(|pod| of_silent(reports, pod)));
-    for (at, report) in reports.iter().enumerate() {
-        found.extend(of_pod(report, now_s));
-        found.extend(reports[at + 1..].iter().filter_map(|other| of_pair(report, other)));
-    }
+    found.extend(reports.iter().flat_map(|report| of_pod(report, now_s)));
+    found.extend(of_links(reports, &statuses));
     let ahead_s = reports
         .iter()
         .map(|report| report.ledger_ahead_s)
@@ -91,12 +92,16 @@ pub fn of_silent(reports: &[Report], pod: u8) -> Finding {
     if let Some(why) = links().find_map(|link| link.failure.as_ref()) {
         return Kind::DiskFailed.found(format!("pod {pod} has stopped itself: {why}"));
     }
-    if reports.iter().any(|report| report.status.hears(pod)) {
-        return Kind::PodLate.found(format!("pod {pod} runs, but did not answer in time"));
-    }
+    let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
     let why =
         links().find_map(|link| link.error.as_ref()).map_or_else(String::new, |why| format!(" at {why}"));
-    Kind::PodSilent.found(format!("pod {pod} does not answer{why}"))
+    if is_awaited(&statuses, pod) {
+        Kind::PodAwaited.found(format!("pod {pod} is new, and does not answer yet{why}"))
+    } else if is_heard(&statuses, pod) {
+        Kind::PodLate.found(format!("pod {pod} runs, but did not answer in time"))
+    } else {
+        Kind::PodSilent.found(format!("pod {pod} does not answer{why}"))
+    }
 }
 
 fn of_pod(report: &Report, now_s: u64) -> Vec<Finding> {
@@ -152,6 +157,24 @@ const fn is_nearly_used(Usage { used, limit }: Usage) -> bool {
     used.saturating_mul(100) > limit.saturating_mul(USED_MAX_PERCENT)
 }
 
+/// Checks the links between the pods that answer. A pod that is cut off gets one finding, and not one for each link.
+fn of_links(reports: &[Report], statuses: &[&Status]) -> Vec<Finding> {
+    // If only one pod answers, the others may as well be down.
+    let (cut_off, linked): (Vec<_>, Vec<_>) =
+        reports.iter().partition(|report| reports.len() > 1 && is_cut_off(statuses, report));
+    let of_cut_off = cut_off.into_iter().map(|Report { status, links, .. }| {
+        let why = links.iter().find(|link| link.error.is_some()).map(why_down).unwrap_or_default();
+        Kind::PodCutOff.found(format!("pod {} is cut off from all other pods{why}", status.pod))
+    });
+    let pairs =
+        linked.iter().enumerate().flat_map(|(at, one)| linked[..at].iter().map(move |other| (other, one)));
+    of_cut_off.chain(pairs.filter_map(|(one, other)| of_pair(one, other))).collect()
+}
+
+fn why_down(link: &LinkStatus) -> String {
+    link.error.as_ref().map_or_else(String::new, |why| format!(" ({why})"))
+}
+
 /// Checks the link between two pods that both answer.
 fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
     let (a, b) = (one.status.pod, other.status.pod);
@@ -160,16 +183,15 @@ fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
     // counts as working, unless the sender reports an error.
     let arrives =
         |sender: &LinkStatus, receiver: &LinkStatus| receiver.is_heard().unwrap_or(sender.error.is_none());
-    let why = |link: &LinkStatus| link.error.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
     let one_way = |from, to, link| {
         Kind::LinkOneWay.found(format!(
             "nothing from pod {from} reaches pod {to}, though the other way works{}",
-            why(link)
+            why_down(link)
         ))
     };
     match (arrives(at_a, at_b), arrives(at_b, at_a)) {
         (false, false) => {
-            Some(Kind::LinkCut.found(format!("pods {a} and {b} do not reach each other{}", why(at_a))))
+            Some(Kind::LinkCut.found(format!("pods {a} and {b} do not reach each other{}", why_down(at_a))))
         }
         (false, true) => Some(one_way(a, b, at_a)),
         (true, false) => Some(one_way(b, a, at_b)),
@@ -260,10 +282,21 @@ mod tests {
     }
 
     #[test]
+    fn pods_that_have_not_joined_yet_are_not_down() {
+        let mut pods = healthy();
+        let held = [(0, 48), (1, 48), (2, 48), (3, 0)].into();
+        pods[0].status.plan = PlanStatus { pods: 6, held, ..PlanStatus::default() };
+        let kinds = |pods: &[Report]| of_reports(pods).iter().map(|it| it.kind).collect::<Vec<_>>();
+        assert_eq!(kinds(&pods), [Kind::PodAwaited; 3]);
+        assert_eq!(kinds(&pods[..2])[..2], [Kind::PodSilent, Kind::PodAwaited]);
+        assert_eq!(of_reports(&pods[..1])[0].what, "2 of 3 pods do not answer");
+    }
+
+    #[test]
     fn each_fault_gives_one_finding() {
         assert_eq!(of_reports(&healthy()), []);
         assert_eq!(of_reports(&healthy()[..1])[0].what, "2 of 3 pods do not answer");
-        let faults: [fn(&mut Vec<Report>); 18] = [
+        let faults: [fn(&mut Vec<Report>); 19] = [
             Vec::clear,
             |pods| drop(pods.pop()),
             |pods| pods[1].links[2].failure = pods.pop().map(|_| "no room".to_owned()),
@@ -272,6 +305,10 @@ mod tests {
             |pods| pods[0].links[2].heard_ms_ago = Some(9_000),
             |pods| {
                 (pods[0].links[2].heard_ms_ago, pods[2].links[0].heard_ms_ago) = (Some(9_000), Some(9_000))
+            },
+            |pods| {
+                pods[0].links[2].heard_ms_ago = Some(3_600);
+                pods[2].links.iter_mut().for_each(|link| link.heard_ms_ago = Some(3_400));
             },
             |pods| slow_link(pods),
             |pods| {
@@ -302,6 +339,7 @@ mod tests {
             DiskFailed: pod 1: its disk cannot be written: read-only
             LinkOneWay: nothing from pod 2 reaches pod 0, though the other way works
             LinkCut: pods 0 and 2 do not reach each other
+            PodCutOff: pod 2 is cut off from all other pods
             LinkSlow: the link between pods 0 and 1 is slow, a round trip takes 200 ms
             DiskSlow: pod 1: its disk is slow, a sync takes 200 ms
             Lagging: pod 1: it is much slower than the other pods

@@ -35,10 +35,7 @@ pub fn check(request: &Request, path: &RawPathParams) -> Result<(), Problem> {
     // `Content-Type` says little: curl, for one, calls every body a form.
     let body = String::from_utf8_lossy(&body.bytes);
     let is_in_body = match serde_json::from_str::<Value>(body.trim_start_matches('\u{feff}')) {
-        Ok(json) => match &json[NAME] {
-            Value::Null => false,
-            quantity => is_stray(quantity.to_string().trim_matches('"')),
-        },
+        Ok(json) => !json[NAME].is_null() && is_stray(json[NAME].to_string().trim_matches('"')),
         Err(_) => match body.split_once("form-data; name=\"quantity\"") {
             Some((_, part)) => is_stray(part.split_whitespace().next().unwrap_or_default()),
             None => is_in_form(body.as_bytes()),

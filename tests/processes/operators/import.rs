@@ -284,6 +284,19 @@ fn a_change_between_the_lookup_and_the_write_is_not_undone() {
 }
 
 #[test]
+fn an_item_that_is_created_during_the_import_keeps_its_other_prices_and_its_name() {
+    let shop = Shop::start();
+    let pod = shop.port();
+    let create = move || put(pod, "items/MUG", r#"{"prices": {"GBP": "8"}, "name": "Red mug"}"#);
+    let once = std::sync::Once::new();
+    let (port, _) = proxy_with(pod, move || once.call_once(create), |_, _| None);
+    let (code, summary, said) = shop.import_at(port, "a --currency=EUR", "sku,price,name\nMUG,9,Mug\n");
+    assert_eq!((code, summary.as_str()), (0, "1 item: 0 new, 1 changed, 0 unchanged"), "{said}");
+    assert_eq!(shop.listing("MUG")[0], serde_json::json!({"EUR": "9", "GBP": "8"}));
+    assert_eq!(shop.get("items/MUG", "name"), "Red mug");
+}
+
+#[test]
 fn an_export_of_customers_neither_doubles_nor_refills_a_wallet() {
     let shop = Shop::start();
     shop.accepts("opening", "customer,balance\n0042,20.5\n");

@@ -8,7 +8,7 @@ use crate::row::{Kind, Row};
 use crate::summary::Outcome;
 use kassa_contract::level::Level;
 use kassa_contract::text::escape;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The most writes of an item that may fail because its version has changed, which each sale does.
 const ATTEMPTS_MAX: usize = 20;
@@ -51,14 +51,15 @@ impl Job {
     pub fn next_write(&self, kind: Kind, level: Level) -> Value {
         let Writes { settings, if_version, adjustments, .. } = &self.change.writes;
         let mut body = settings.clone().unwrap_or_default();
-        // Below level 3, a row must have a price. The version keeps it from undoing a newer one.
-        if kind == Kind::Items
-            && body.is_empty()
-            && level < Level::COMMERCE
-            && let Some(item) = &self.change.before
-        {
-            body.insert("price".into(), item.amount.clone().into());
-            body.insert("if_version".into(), item.version.into());
+        if kind == Kind::Items && body.is_empty() {
+            if level >= Level::COMMERCE {
+                // Pods before release 0.7.0 need a setting in each row, and this one changes nothing.
+                body.insert("locations".into(), json!([]));
+            } else if let Some(item) = &self.change.before {
+                // A row needs a price. The version keeps it from undoing a newer one.
+                body.insert("price".into(), item.amount.clone().into());
+                body.insert("if_version".into(), item.version.into());
+            }
         }
         body.insert(if kind == Kind::Items { "sku" } else { "id" }.into(), self.id().into());
         body.extend(if_version.map(|version| ("if_version".into(), version.into())));

@@ -13,8 +13,8 @@ type Spellings = [u64; 3];
 
 #[derive(Default)]
 pub struct Catalog {
-    /// The file's ids, sorted.
-    file_ids: Vec<Spellings>,
+    /// The hashes of the folded ids that the file has in several spellings.
+    file_twins: HashSet<u64>,
     /// The cluster's ids that the file has only in another spelling, by the hash of the folded id. A file that has both
     /// spellings tells them apart, and its import must be able to go on after an interruption between the two.
     similar_ids: HashMap<u64, Vec<String>>,
@@ -31,13 +31,16 @@ pub struct Catalog {
 
 impl Catalog {
     pub async fn fetch(client: &Client, table: &Table<'_>) -> anyhow::Result<Self> {
-        let (mut catalog, mut other_ids) = (Self::default(), HashSet::new());
+        let (mut catalog, mut file_ids, mut other_ids) = (Self::default(), Vec::new(), HashSet::new());
         for rows in table.rows_by_id() {
             let rows = rows?;
-            catalog.file_ids.push(spellings(&rows[0].id));
+            file_ids.push(spellings(&rows[0].id));
             other_ids.extend(rows.iter().filter_map(|row| row.other_id.as_deref().map(hash)));
         }
-        catalog.file_ids.sort_unstable();
+        file_ids.sort_unstable();
+        catalog
+            .file_twins
+            .extend(file_ids.windows(2).filter(|pair| pair[0][0] == pair[1][0]).map(|pair| pair[0][0]));
         let (mut lowercase_ids, mut cursor) = (Vec::new(), None);
         loop {
             let page = client.list(table.header().kind, PAGE_MAX, cursor.as_deref()).await?;
@@ -45,7 +48,7 @@ impl Catalog {
                 let spelt = spellings(&account.id);
                 lowercase_ids.push(spelt[1]);
                 catalog.locations.extend(account.locations.into_keys());
-                let in_file = catalog.file_ids_like(spelt[0]);
+                let in_file = alike(&file_ids, spelt[0]);
                 if in_file.binary_search(&spelt).is_ok() {
                     catalog.has_any_account = true;
                     continue;
@@ -61,7 +64,7 @@ impl Catalog {
         }
         lowercase_ids.sort_unstable();
         catalog.has_case_pair = lowercase_ids.windows(2).any(|pair| pair[0] == pair[1])
-            || catalog.file_ids.windows(2).any(|pair| pair[0][1] == pair[1][1]);
+            || file_ids.windows(2).any(|pair| pair[0][1] == pair[1][1]);
         for location in table.locations.keys().chain(&catalog.locations) {
             catalog.location_spellings.entry(fold(location)).or_default().insert(location.clone());
         }
@@ -70,8 +73,11 @@ impl Catalog {
 
     /// For a new id: its other spellings that exist and that the file lacks, and whether the file has another spelling.
     pub fn other_spellings(&self, id: &str) -> (&[String], bool) {
+        if self.similar_ids.is_empty() && self.file_twins.is_empty() {
+            return (&[], false);
+        }
         let folded = hash(&fold(id));
-        (self.similar_ids.get(&folded).map_or(&[], Vec::as_slice), self.file_ids_like(folded).len() > 1)
+        (self.similar_ids.get(&folded).map_or(&[], Vec::as_slice), self.file_twins.contains(&folded))
     }
 
     /// For a location that no item has, another spelling that some item has, or else one that the file has.
@@ -80,11 +86,12 @@ impl Catalog {
             self.location_spellings.get(&fold(location)).filter(|_| !self.locations.contains(location))?;
         spellings.iter().filter(|it| *it != location).max_by_key(|it| self.locations.contains(*it))
     }
+}
 
-    fn file_ids_like(&self, folded: u64) -> &[Spellings] {
-        let rest = &self.file_ids[self.file_ids.partition_point(|id| id[0] < folded)..];
-        &rest[..rest.partition_point(|id| id[0] == folded)]
-    }
+/// Those of the sorted ids that fold alike.
+fn alike(ids: &[Spellings], folded: u64) -> &[Spellings] {
+    let rest = &ids[ids.partition_point(|id| id[0] < folded)..];
+    &rest[..rest.iter().take_while(|id| id[0] == folded).count()]
 }
 
 fn spellings(id: &str) -> Spellings {

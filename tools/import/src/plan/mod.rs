@@ -118,7 +118,8 @@ impl<'a> Planner<'a> {
         let next_batch =
             || Some(Vec::from_iter(accounts.by_ref().take(ROWS_MAX))).filter(|it| !it.is_empty());
         let plan_and_work = |batch: Vec<_>| async {
-            work(self.plan(batch.into_iter().collect::<Result<_, _>>()?).await?).await
+            let batch = batch.into_iter().collect::<Result<_, _>>()?;
+            work(self.plan_batch(batch, self.expects_only_new_accounts()).await?).await
         };
         let mut results =
             stream::iter(std::iter::from_fn(next_batch)).map(plan_and_work).buffered(BATCHES_IN_FLIGHT);
@@ -128,10 +129,19 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
+    /// Whether a batch's first plan can spare its lookup. An item that is created meanwhile fails the write's check of the
+    /// version, but a customer has no such check.
+    fn expects_only_new_accounts(&self) -> bool {
+        self.catalog.get().is_some_and(|it| !it.has_any_account)
+            && (self.purpose.get() != Purpose::Apply || self.kind() == Kind::Items)
+    }
+
     /// Plans up to 128 accounts, each with all its rows.
     pub async fn plan(&self, batch: Vec<Vec<Row>>) -> anyhow::Result<Vec<Change>> {
-        let are_all_new =
-            self.purpose.get() != Purpose::Apply && self.catalog.get().is_some_and(|it| !it.has_any_account);
+        self.plan_batch(batch, false).await
+    }
+
+    async fn plan_batch(&self, batch: Vec<Vec<Row>>, are_all_new: bool) -> anyhow::Result<Vec<Change>> {
         let ids = batch.iter().filter(|_| !are_all_new).map(|rows| rows[0].id.as_str());
         let (mut accounts, mut changes) = (self.client.accounts(self.kind(), ids).await?, Vec::new());
         for rows in batch {

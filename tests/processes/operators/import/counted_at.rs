@@ -127,7 +127,11 @@ fn write(port: u16, path: &str, body: &Value) -> u16 {
 fn buy(port: u16, buyer: usize, number: usize, item: usize) -> bool {
     let path = format!("customers/c{buyer}/orders/{number}");
     let lines = json!([{"sku": format!("S{item}"), "quantity": 1}]);
-    let status = write(port, &path, &json!({"lines": lines, "payment": "external", "ship": number % 3 > 0}));
+    let status = write(
+        port,
+        &path,
+        &json!({"lines": lines, "payment": "external", "ship": !number.is_multiple_of(3)}),
+    );
     assert!(matches!(status, 200 | 409), "{status}");
     if status == 200 && number % 3 == 1 {
         assert_eq!(write(port, &format!("{path}/shipments/1"), &json!({})), 200);

@@ -264,9 +264,17 @@ pub const UNLISTED: &[&str] = &[
     "kassa::cli::replace::NewDisk",
     // One field of `Report`, which is listed.
     "kassa_client::operate::ReportedStatus",
+    // The check for test data and `kassa import` read the answers of `/v1` as any client does.
     "kassa_client::test_data::Account",
     "kassa_client::test_data::Entry",
     "kassa_client::test_data::Page",
+    "kassa_import::account::Account",
+    "kassa_import::account::Entry",
+    "kassa_import::account::Units",
+    "kassa_import::client::Page",
+    "kassa_import::client::Refusal",
+    "kassa_import::client::RefusedRow",
+    "kassa_import::client::Written",
     // `kassa webhooks` reads the feed as any client does, and tests/processes/operators reads its file of cursors.
     "kassa_webhooks::cursors::Position",
     "kassa_webhooks::feed::Event",

@@ -67,6 +67,10 @@ impl Process {
     async fn tend(self: Rc<Self>, ends: Ends) {
         loop {
             while self.wanted.get() != Wanted::Up {
+                // Once the cluster is dropped, this task would be the only one to hold the pod's port.
+                if Rc::strong_count(&self) == 1 {
+                    return;
+                }
                 tokio::time::sleep(POLL).await;
             }
             let mut child = match children::spawn(&self.spec) {

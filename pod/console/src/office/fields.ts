@@ -55,7 +55,10 @@ export function currencyChoice(known: Currency[]) {
   const choice = select([...offered, ["other", "Another currency …"]]);
   const code = input({ pattern: "[A-Za-z]{3}", title: "Three letters, such as EUR", required: true, disabled: true });
   const codeField = Object.assign(field("Three-letter code", code), { hidden: true });
-  choice.oninput = () => void (codeField.hidden = code.disabled = choice.value !== "other");
+  choice.oninput = () => {
+    code.disabled = choice.value !== "other";
+    codeField.hidden = code.disabled;
+  };
   return {
     fields: [field("Currency", choice), codeField],
     read: (): Currency => (code.disabled ? choice.value || null : code.value.toUpperCase()),

@@ -32,7 +32,8 @@ function whyNot(pods: number) {
   if (pods > wanted && why_not_larger) return why_not_larger;
   if (why_not_scaled) return `${capitalize(why_not_scaled)}.`;
   if (pods_min && pods < pods_min) return `The cluster needs at least ${pods_min} pods, one for each copy of a shard.`;
-  if (pods_max && pods > pods_max) return `This cluster can have at most ${pods_max} pods, as many as have an address in \`peers\`.`;
+  if (pods_max && pods > pods_max)
+    return `This cluster can have at most ${pods_max} pods, as many as have an address in \`peers\`.`;
 }
 
 input.addEventListener("input", () => say(refusal, ""));
@@ -42,5 +43,10 @@ onSubmit("scale", () => {
   say(refusal, why ? sentence(`Nothing was changed. ${why}`) : "");
   if (why) return;
   const consequence = "The data moves while customers buy. You can choose another number at any time.";
-  confirmAndPost(`Change from ${latest?.wanted} to ${pods} pods?`, consequence, `scale/${pods}`, `${pods} pods are to hold the data.`);
+  confirmAndPost(
+    `Change from ${latest?.wanted} to ${pods} pods?`,
+    consequence,
+    `scale/${pods}`,
+    `${pods} pods are to hold the data.`,
+  );
 });

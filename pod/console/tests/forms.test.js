@@ -3,7 +3,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { act, confirm, controlOf, loaded, loseAnswers, open, page, prepare, review, sell, useOffice, v1, warns } from "./office.js";
+import {
+  act,
+  confirm,
+  controlOf,
+  loaded,
+  loseAnswers,
+  open,
+  page,
+  prepare,
+  review,
+  sell,
+  useOffice,
+  v1,
+  warns,
+} from "./office.js";
 import { looksRight, press, shows } from "./shop.js";
 
 useOffice(["shop"]);
@@ -14,13 +28,19 @@ const valuesOf = (...labels) => Promise.all(labels.map((label) => controlOf(labe
 async function stock(sku) {
   const item = `items/${sku}`;
   await v1(item, { prices: { EUR: "10" }, locations: ["Amsterdam", "Berlin"] });
-  for (const location of ["Amsterdam", "Berlin"]) await v1(`${item}/adjustments/${location}`, { delta: 10, location, reason: "new" });
+  for (const location of ["Amsterdam", "Berlin"])
+    await v1(`${item}/adjustments/${location}`, { delta: 10, location, reason: "new" });
   return item;
 }
 
 /** Sells one unit from Berlin, and waits until the stock knows. With `ship`, the unit stays on hand. */
 async function sellInBerlin(sku, ship) {
-  await v1(`customers/buyer/orders/${crypto.randomUUID()}`, { currency: "EUR", lines: [{ sku, quantity: 1, location: "Berlin" }], payment: "external", ship });
+  await v1(`customers/buyer/orders/${crypto.randomUUID()}`, {
+    currency: "EUR",
+    lines: [{ sku, quantity: 1, location: "Berlin" }],
+    payment: "external",
+    ship,
+  });
   while ((await v1(`items/${sku}`)).locations.Berlin.reserved) await pause(20);
 }
 
@@ -59,7 +79,11 @@ test("a price that reopens keeps its currency, even one that is no longer on off
   await confirm();
   await shows(page, "#notice", "Changed the price in GBP to £9.00.");
 
-  await prepare("Change price", { Currency: ["other"], "Three-letter": "chf", "New price": "12" }, "Sell priced in CHF");
+  await prepare(
+    "Change price",
+    { Currency: ["other"], "Three-letter": "chf", "New price": "12" },
+    "Sell priced in CHF",
+  );
   await v1(item, { prices: { EUR: "12" } });
   await confirmInVain("from €11.00 to €12.00");
   await review({});
@@ -68,7 +92,12 @@ test("a price that reopens keeps its currency, even one that is no longer on off
 });
 
 test("a shipment or a cancellation that reopens keeps its entries, and takes no line that is new on offer", async () => {
-  const { order } = await sell("parcel", { lines: [{ sku: "parcel", quantity: 6 }, { sku: "parcel", quantity: 2, unit_price: "1" }] });
+  const { order } = await sell("parcel", {
+    lines: [
+      { sku: "parcel", quantity: 6 },
+      { sku: "parcel", quantity: 2, unit_price: "1" },
+    ],
+  });
   const units = () => page.locator(".picker input").evaluateAll((inputs) => inputs.map((input) => input.value));
   await v1(`${order}/shipments/wrong`, { lines: [{ line: 1, quantity: 2 }] });
   await open(order);
@@ -78,7 +107,11 @@ test("a shipment or a cancellation that reopens keeps its entries, and takes no 
   assert.deepEqual([await units(), await valuesOf("Tracking")], [["2", "0"], ["DHL-1"]]);
 
   await open(order);
-  await prepare("Cancel", { Amount: "7", "Put the units": false, "Refund to": ["wallet"], Reason: "broken" }, "refund €7.00?");
+  await prepare(
+    "Cancel",
+    { Amount: "7", "Put the units": false, "Refund to": ["wallet"], Reason: "broken" },
+    "refund €7.00?",
+  );
   await v1(`${order}/refunds/goodwill`, { amount: "1", reason: "late" });
   await confirmInVain("Refunded: €1.00");
   await review({});
@@ -99,14 +132,20 @@ test("a count outlasts sales that leave the units on hand, and repeats its body 
     await route.fallback();
   });
   await confirm();
-  assert.deepEqual(versions.map((version) => Math.sign(version - versions[1])), [-1, 0, 0]);
+  assert.deepEqual(
+    versions.map((version) => Math.sign(version - versions[1])),
+    [-1, 0, 0],
+  );
   assert.deepEqual(await onHand(item), [10, 7]);
 });
 
 test("an item opens on a location that it uses, where Count and Receive begin, and a transfer names both locations", async () => {
   await open(await stock("placed"));
   assert.equal(await page.locator("#view [aria-current]").textContent(), "Amsterdam");
-  for (const [name, id] of [["Main stock", ""], ["Berlin", "Berlin"]]) {
+  for (const [name, id] of [
+    ["Main stock", ""],
+    ["Berlin", "Berlin"],
+  ]) {
     await page.getByRole("link", { name }).click();
     await shows(page, "#view [aria-current]", name);
     for (const action of ["Count", "Receive"]) {
@@ -164,7 +203,8 @@ test("without a currency, units are refunded with their share of the discounted 
 
 test("a refund's line shows its tax, and whether its units went back on sale", async () => {
   const { order } = await sell("back", { ship: false });
-  const refund = (id, restock) => v1(`${order}/refunds/${id}`, { lines: [{ line: 0, quantity: 1, restock }], reason: id });
+  const refund = (id, restock) =>
+    v1(`${order}/refunds/${id}`, { lines: [{ line: 0, quantity: 1, restock }], reason: id });
   await refund("whole", true);
   await refund("broken", false);
   await open(order);
@@ -176,7 +216,10 @@ test("a text that is too long is refused before Confirm, by its bytes", async ()
   const { customer } = await sell("wordy");
   await open(customer);
   await prepare("Adjust wallet", { Amount: "5", Reason: "ü".repeat(130) }, "Adjust the wallet");
-  assert.equal(await controlOf("Reason").evaluate((input) => input.validationMessage), "This text is too long. Shorten it by 2 characters.");
+  assert.equal(
+    await controlOf("Reason").evaluate((input) => input.validationMessage),
+    "This text is too long. Shorten it by 2 characters.",
+  );
   await review({ Reason: "ü".repeat(128) });
   await confirm();
 });
@@ -189,10 +232,21 @@ test("refusals are worded for staff", async () => {
   for (const [path, action, fields, text, meanwhile] of [
     [order, "Add tracking number", { Tracking: "DHL-2" }, "entered already, by a colleague", track],
     [order, "Void shipment", { Reason: "a mistake" }, "Units of this shipment were returned"],
-    [item, "Transfer", { Units: "14" }, "no longer has so many units", () => v1(`${item}/adjustments/lost`, { delta: -1, reason: "lost" })],
+    [
+      item,
+      "Transfer",
+      { Units: "14" },
+      "no longer has so many units",
+      () => v1(`${item}/adjustments/lost`, { delta: -1, reason: "lost" }),
+    ],
     [item, "Receive", { Units: String(Number.MAX_SAFE_INTEGER) }, "larger than kassa can count"],
     [item, "Change price", { Currency: ["other"], "Three-letter": "ABC", "New price": "1" }, "no such currency"],
-    [customer, "Adjust wallet", { Currency: ["other"], "Three-letter": "ABC", Amount: "1", Reason: "gift" }, "no such currency"],
+    [
+      customer,
+      "Adjust wallet",
+      { Currency: ["other"], "Three-letter": "ABC", Amount: "1", Reason: "gift" },
+      "no such currency",
+    ],
   ]) {
     await open(path);
     await prepare(action, fields, "?");

@@ -23,7 +23,11 @@ async function send(method, path, body) {
 test("a cluster that would gain no copies does not grow, and names the way on", async () => {
   await page.getByLabel("Number of pods").fill("3");
   await press(page, "Change");
-  await shows(page, "#scale-refusal", /^Nothing was changed\. Each shard has one copy.*kassa restore --pods 3.*--without-more-copies\.$/);
+  await shows(
+    page,
+    "#scale-refusal",
+    /^Nothing was changed\. Each shard has one copy.*kassa restore --pods 3.*--without-more-copies\.$/,
+  );
   assert.equal(await page.locator("#confirm").isVisible(), false);
   await looksRight(page, "not-larger");
 });
@@ -35,7 +39,11 @@ test("the books disagree if the ledger has a payment that no customer of the dem
   const id = orders[0].id.replace(/\d+$/, "stray");
   const lines = [{ sku: "POST", quantity: 1, unit_price: "4.95", stock: false }];
   await send("PUT", `customers/${orders[0].customer}/orders/${id}`, { lines, payment: "external" });
-  await shows(page, "#books.bad", `The books disagree in 1 place. The first: order ${id} has one more order.paid than its customer was told.`);
+  await shows(
+    page,
+    "#books.bad",
+    `The books disagree in 1 place. The first: order ${id} has one more order.paid than its customer was told.`,
+  );
   await press(page, "Stop customers");
   await shows(page, "#customers", "Start customers");
   await looksRight(page, "books-disagree");
@@ -44,7 +52,11 @@ test("the books disagree if the ledger has a payment that no customer of the dem
 test("no customers come to a real shop, and the page says where to try them", async () => {
   await send("PUT", "items/MUG-1", { price: "7.25" });
   await press(page, "Start customers");
-  await shows(page, "#try-next", /^No customers can come: this cluster has the item "MUG-1", so it may be a real shop.*kassa up --data kassa-demo/);
+  await shows(
+    page,
+    "#try-next",
+    /^No customers can come: this cluster has the item "MUG-1", so it may be a real shop.*kassa up --data kassa-demo/,
+  );
   await shows(page, "#customers", "Start customers");
   await looksRight(page, "real-shop");
 });

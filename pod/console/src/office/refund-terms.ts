@@ -2,7 +2,16 @@
 
 import type { Order } from "kassa-client";
 import { exact, min, money } from "./amounts";
-import { amountLeft, hasSeveralTaxRates, leavesUnits, type LineUnits, priceRefund, settledWithoutUnits, taxLeft, unshippedUnits } from "./pricing";
+import {
+  amountLeft,
+  hasSeveralTaxRates,
+  type LineUnits,
+  leavesUnits,
+  priceRefund,
+  settledWithoutUnits,
+  taxLeft,
+  unshippedUnits,
+} from "./pricing";
 
 /** A refund as the user has entered it. */
 export interface Entered {

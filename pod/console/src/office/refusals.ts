@@ -6,25 +6,29 @@ import { currentToken } from "./token";
 
 export const OUTDATED = "The numbers have changed meanwhile. Please check them again.";
 const HOLD_ENDED = "The hold has ended already, so there is nothing to cancel.";
-const OTHER_UNITS = "Some of these units were shipped, cancelled or returned meanwhile. Check the order's history, and choose the units again.";
+const OTHER_UNITS =
+  "Some of these units were shipped, cancelled or returned meanwhile. Check the order's history, and choose the units again.";
 const GONE = "kassa no longer has what this page shows, perhaps after a restore. Reload the page.";
 
 /** Every refusal that a form can meet, by its code. */
 const TEXTS: Record<string, string> = {
-  already_returned: "Units of this shipment were returned, so its parcel must have left. Check that this is the right shipment.",
+  already_returned:
+    "Units of this shipment were returned, so its parcel must have left. Check that this is the right shipment.",
   already_shipped: OTHER_UNITS,
   bad_amount: "The stock or the balance would be larger than kassa can count. Check the number.",
   bad_body: "kassa cannot store one of the entries. Check the numbers, and retype any pasted text.",
   bad_line: GONE,
   count_below_held: "Open orders now need more units than you have counted. Press Review for the next steps.",
   id_reused: "This was entered already, by a colleague or in another tab. Check the history or the statement.",
-  insufficient_credit: "The customer's wallet has too little money for this. Check its balance, which Adjust wallet can raise.",
+  insufficient_credit:
+    "The customer's wallet has too little money for this. Check its balance, which Adjust wallet can raise.",
   item_busy: "Customers are buying this item just now. Try again in a moment, or have it taken off sale for the count.",
   location_not_found: GONE,
   not_shipped: "Some of these units have not been shipped. Use Cancel for those.",
   nothing_to_ship: OTHER_UNITS,
   order_expired: HOLD_ENDED,
-  order_full: "This order has reached kassa's limit of shipments or refunds. You can still ship or cancel all the remaining units at once.",
+  order_full:
+    "This order has reached kassa's limit of shipments or refunds. You can still ship or cancel all the remaining units at once.",
   order_not_paid: "The order is not paid, so nothing can be shipped or refunded.",
   order_paid: "The customer has paid meanwhile. Use Cancel or Refund on the paid order.",
   order_released: HOLD_ENDED,
@@ -41,9 +45,11 @@ const TEXTS: Record<string, string> = {
 };
 
 export function wordRefusal({ code, message, problem }: Refused): string {
-  if (code === "bad_body" && /^\/(currency|prices)/.test(problem.pointer ?? "")) return "kassa knows no such currency. Check its code, such as EUR or GBP.";
+  if (code === "bad_body" && /^\/(currency|prices)/.test(problem.pointer ?? ""))
+    return "kassa knows no such currency. Check its code, such as EUR or GBP.";
   if (code === "unauthorized" && !currentToken()) return "kassa now asks for a token. Reload the page, and sign in.";
   // Without a token, the cause is a proxy's setup, which only kassa's own words explain.
-  if (code === "forbidden" && currentToken()) return "This token does not allow that. Sign in with another, or ask a colleague.";
+  if (code === "forbidden" && currentToken())
+    return "This token does not allow that. Sign in with another, or ask a colleague.";
   return TEXTS[code] ?? `${sentence(message)}.`;
 }

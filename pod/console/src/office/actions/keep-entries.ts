@@ -4,7 +4,8 @@ import type { Child } from "../widgets";
 
 type Control = HTMLInputElement | HTMLSelectElement;
 
-const controlsOf = (fields: Child[]) => fields.flatMap((field) => (field instanceof Element ? [...field.querySelectorAll<Control>("input, select")] : []));
+const controlsOf = (fields: Child[]) =>
+  fields.flatMap((field) => (field instanceof Element ? [...field.querySelectorAll<Control>("input, select")] : []));
 
 /** Controls are matched by their names. One with `data-suggested` holds no entry: its form works its value out from the others. */
 export function keepEntries(from: Child[], to: Child[]) {
@@ -23,5 +24,6 @@ function copy(old: Control, control: Control) {
   control.value = old.value;
   if (control instanceof HTMLInputElement) control.checked = (old as HTMLInputElement).checked;
   // Another choice must not take the place of one that is no longer on offer.
-  else if (control.selectedIndex < 0) control.add(new Option((old as HTMLSelectElement).selectedOptions[0]!.text, old.value, false, true));
+  else if (control.selectedIndex < 0)
+    control.add(new Option((old as HTMLSelectElement).selectedOptions[0]!.text, old.value, false, true));
 }

@@ -1,10 +1,10 @@
 // Forms and their fields.
 
 import { make } from "../dom";
+import { type Currency, currencyName } from "../shared/amounts";
+import { plural } from "../shared/wording";
 import { plainText } from "../text";
-import { type Currency, currencyName } from "./amounts";
 import type { Child } from "./widgets";
-import { plural } from "./wording";
 
 /** kassa's limit for a reason, a reference or a name. */
 const NOTE_BYTES_MAX = 256;

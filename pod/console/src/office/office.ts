@@ -2,10 +2,10 @@
 
 import { Refused } from "kassa-client";
 import { byId, onSubmit, say } from "../dom";
+import { ZONE } from "../shared/dates";
 import { plainText, textOf } from "../text";
 import { confirmSignOut, forgetActions, resumeWrite } from "./actions/dialog";
 import { explain, isAboutToken } from "./api";
-import { ZONE } from "./dates";
 import { hasRight, isPacker, learnRights } from "./rights";
 import { learnSettings } from "./settings";
 import { currentToken, forgetToken, shareToken, signOutOtherTabs } from "./token";

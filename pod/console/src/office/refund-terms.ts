@@ -1,17 +1,8 @@
 // Works out a refund's units, amount and tax from what the user has entered. Nothing here touches the page.
 
 import type { Order } from "kassa-client";
-import { exact, min, money } from "./amounts";
-import {
-  amountLeft,
-  hasSeveralTaxRates,
-  type LineUnits,
-  leavesUnits,
-  priceRefund,
-  settledWithoutUnits,
-  taxLeft,
-  unshippedUnits,
-} from "./pricing";
+import { exact, min, money } from "../shared/amounts";
+import { amountLeft, hasSeveralTaxRates, leavesUnits, type LineUnits, priceRefund, settledWithoutUnits, taxLeft, unshippedUnits } from "../shared/pricing";
 
 /** A refund as the user has entered it. */
 export interface Entered {

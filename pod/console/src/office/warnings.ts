@@ -2,9 +2,9 @@
 
 import type { Item, Order } from "kassa-client";
 import { count } from "../dom";
+import { coin, type Currency, currencyName, decimal, exact, money } from "../shared/amounts";
+import { locationName, locationsOf, pricesOf, totalUnits } from "../shared/wording";
 import { isolate } from "../text";
-import { coin, type Currency, currencyName, decimal, exact, money } from "./amounts";
-import { locationName, locationsOf, pricesOf, totalUnits } from "./wording";
 
 /** The shortest retail barcode, UPC-E, has six digits besides its leading zero and its check digit. */
 const BARCODE_DIGITS_MIN = 6;

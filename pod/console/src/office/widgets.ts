@@ -3,13 +3,11 @@
 import type { List as Source, Page } from "kassa-client";
 import { queryString } from "kassa-client/transport";
 import { make } from "../dom";
+import { present } from "../shared/wording";
 import { explain, isAboutToken, PAGING } from "./api";
 
 export type Child = Node | string;
 export type Tone = "" | "good" | "busy" | "warn" | "bad";
-
-/** Leaves out the parts whose condition was false. */
-export const present = <T>(...parts: (T | false | null | undefined | "")[]) => parts.filter(Boolean) as T[];
 
 /** The parameters of a view's address. Empty ones are left out. */
 export type Query = Record<string, string | null | undefined>;

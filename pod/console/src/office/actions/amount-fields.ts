@@ -2,7 +2,7 @@
 
 import type { Order } from "kassa-client";
 import { make } from "../../dom";
-import { exact, money, parseAmount } from "../amounts";
+import { exact, money, parseAmount } from "../../shared/amounts";
 import { amountInput, checkbox, checkboxField } from "../fields";
 import { itemName } from "../names";
 import type { Entered, Terms } from "../refund-terms";

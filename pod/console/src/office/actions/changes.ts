@@ -2,12 +2,11 @@
 
 import type { Customer, Item, Order } from "kassa-client";
 import { count } from "../../dom";
+import { type Currency, money } from "../../shared/amounts";
+import { showTime } from "../../shared/dates";
+import { balancesOf, locationName, locationsOf, present, pricesOf } from "../../shared/wording";
 import { isolate } from "../../text";
-import { type Currency, money } from "../amounts";
-import { showTime } from "../dates";
-import { itemName } from "../names";
-import { present } from "../widgets";
-import { balancesOf, listUnits, locationName, locationsOf, pricesOf } from "../wording";
+import { itemName, listUnits } from "../names";
 
 export function orderChanges(seen: Order, now: Order): string[] {
   const refunds = now.refunds.slice(seen.refunds.length).map(({ unshipped, lines, amount, voided }) => {

@@ -1,9 +1,9 @@
 // Finds out which currencies a shop uses. kassa has no setting for them.
 
+import type { Currency } from "../../shared/amounts";
+import { dayAfter, ZONE } from "../../shared/dates";
+import { pricesOf } from "../../shared/wording";
 import { kassa, PAGING } from "../api";
-import { dayAfter, ZONE } from "../dates";
-import type { Currency } from "../amounts";
-import { pricesOf } from "../wording";
 
 const DAYS = 30;
 const ITEMS_SAMPLED = 25;

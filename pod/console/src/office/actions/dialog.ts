@@ -2,12 +2,13 @@
 
 import { Refused } from "kassa-client";
 import { byId, make, say } from "../../dom";
+import { present } from "../../shared/wording";
 import { explain } from "../api";
 import { form } from "../fields";
 import { hasRight, type Right } from "../rights";
 import { SignedOut } from "../token";
 import { writesOfOtherTabs } from "../unanswered";
-import { button, buttonLink, type Child, errorNote, failure, loading, muted, present, refresh, toolbar, type Warning, warningNotes } from "../widgets";
+import { button, buttonLink, type Child, errorNote, failure, loading, muted, refresh, toolbar, type Warning, warningNotes } from "../widgets";
 import { acceptVersion, beginWrite, discardWrite, finishWrite, isRecent, newId, OrderChanged, Outdated, pendingWrite, type Write } from "../writes";
 import { keepEntries } from "./keep-entries";
 

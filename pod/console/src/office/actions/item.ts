@@ -3,14 +3,14 @@
 import type { Item } from "kassa-client";
 import { path } from "kassa-client/transport";
 import { count } from "../../dom";
+import { currencyName, decimal, money, parsePrice } from "../../shared/amounts";
+import { locationName, locationsByUse, locationsOf, MAIN_STOCK, plural, pricesOf } from "../../shared/wording";
 import { isolate } from "../../text";
-import { currencyName, decimal, money, parsePrice } from "../amounts";
 import { amountInput, currencyChoice, excessOf, field, noteInput, quantityInput, select } from "../fields";
 import { itemName } from "../names";
 import { hasRight } from "../rights";
 import { emptyLocation, missingPrice, mistypedRecall, priceJump, scannedAmount, scannedUnits, unpayablePrice, unusedCurrency } from "../warnings";
 import { muted } from "../widgets";
-import { locationName, locationsByUse, locationsOf, MAIN_STOCK, plural, pricesOf } from "../wording";
 import { shopCurrencies } from "./currencies";
 import type { Draft, Plan } from "./dialog";
 

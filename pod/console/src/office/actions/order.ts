@@ -2,18 +2,18 @@
 
 import type { NewRefund, NewShipment, Order, OrderLine } from "kassa-client";
 import { path } from "kassa-client/transport";
+import { money } from "../../shared/amounts";
+import { showTime } from "../../shared/dates";
+import { isRefundedInFull, type LineUnits, refundedByAmount, unitsToShip, unshippedUnits } from "../../shared/pricing";
+import { orderTitle, present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { nextParcelPath, slipPath } from "../addresses";
-import { money } from "../amounts";
 import { kassa } from "../api";
-import { showTime } from "../dates";
 import { field, noteInput } from "../fields";
-import { learnNames } from "../names";
-import { isRefundedInFull, type LineUnits, refundedByAmount, unitsToShip, unshippedUnits } from "../pricing";
+import { describeUnits, learnNames } from "../names";
 import { hasLevel4 } from "../settings";
 import { scannedSku } from "../warnings";
-import { address, present } from "../widgets";
-import { describeUnits, orderTitle, unitCount } from "../wording";
+import { address } from "../widgets";
 import { orderChanges } from "./changes";
 import type { Draft, Offer, Subject } from "./dialog";
 import { unitPicker } from "./unit-picker";

@@ -2,17 +2,15 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { make } from "../../dom";
+import { decimal, money } from "../../shared/amounts";
+import { amountLeft, hasUnsharedDiscount, leavesUnits, priceRefund, refundedByAmount, settledWithoutUnits, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits } from "../../shared/pricing";
+import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
-import { decimal, money } from "../amounts";
 import { checkbox, checkboxField, field, noteInput, select } from "../fields";
-import {
-  amountLeft, hasUnsharedDiscount, leavesUnits, priceRefund, refundedByAmount, settledWithoutUnits, type Split, splitRefund, taxLeft, unitsToReturn,
-  unitsToShip, unshippedUnits,
-} from "../pricing";
+import { describeUnits, listUnits } from "../names";
 import { type CheckedTerms, checkTerms, hasStock, refundTerms } from "../refund-terms";
 import { hasLevel4 } from "../settings";
-import { type Child, muted, present } from "../widgets";
-import { describeUnits, listUnits, unitCount } from "../wording";
+import { type Child, muted } from "../widgets";
 import { amountFields } from "./amount-fields";
 import type { Draft } from "./dialog";
 import { isFull, put } from "./order";

@@ -2,12 +2,13 @@
 
 import type { Order, Shipment } from "kassa-client";
 import { path } from "kassa-client/transport";
+import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { field, noteInput } from "../fields";
+import { describeUnits } from "../names";
 import { hasLevel5 } from "../settings";
 import { scannedSku } from "../warnings";
-import { muted, present } from "../widgets";
-import { describeUnits, unitCount } from "../wording";
+import { muted } from "../widgets";
 import type { Draft, Offer } from "./dialog";
 
 export function shipmentCorrections(shipment: Shipment) {

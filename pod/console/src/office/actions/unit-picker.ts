@@ -2,10 +2,10 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
+import type { LineUnits } from "../../shared/pricing";
 import { isolate, plainText } from "../../text";
 import { quantityInput } from "../fields";
 import { itemName } from "../names";
-import type { LineUnits } from "../pricing";
 import { button, table, toolbar } from "../widgets";
 
 export type UnitPicker = ReturnType<typeof unitPicker>;

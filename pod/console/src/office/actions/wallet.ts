@@ -2,11 +2,11 @@
 
 import type { Customer } from "kassa-client";
 import { path } from "kassa-client/transport";
+import { type Currency, decimal, exact, money, parseAmount } from "../../shared/amounts";
+import { balancesOf } from "../../shared/wording";
 import { isolate } from "../../text";
-import { type Currency, decimal, exact, money, parseAmount } from "../amounts";
 import { amountInput, currencyChoice, field, noteInput, select } from "../fields";
 import { scannedAmount, unusedCurrency } from "../warnings";
-import { balancesOf } from "../wording";
 import { shopCurrencies } from "./currencies";
 import type { Draft } from "./dialog";
 

@@ -2,9 +2,10 @@
 
 import type { SalesRow } from "kassa-client";
 import { count, make } from "../../dom";
-import { exact, money, sum } from "../amounts";
-import { showDay } from "../dates";
-import { link, present, table } from "../widgets";
+import { exact, money, sum } from "../../shared/amounts";
+import { showDay } from "../../shared/dates";
+import { present } from "../../shared/wording";
+import { link, table } from "../widgets";
 
 export type DaySums = Pick<SalesRow, "day" | "currency" | "orders" | "sales" | "tax" | "refunds" | "voided_refunds">;
 

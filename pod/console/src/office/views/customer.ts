@@ -2,15 +2,15 @@
 
 import type { Customer } from "kassa-client";
 import { make } from "../../dom";
+import { money } from "../../shared/amounts";
+import { balancesOf, present } from "../../shared/wording";
 import { isolate } from "../../text";
 import { walletChanges } from "../actions/changes";
 import { actionButtons } from "../actions/dialog";
 import { adjustWallet } from "../actions/wallet";
-import { money } from "../amounts";
 import { kassa } from "../api";
 import { shopLink } from "../settings";
-import { card, type Fact, facts, growingTable, heading, present, readPage, toolbar } from "../widgets";
-import { balancesOf } from "../wording";
+import { card, type Fact, facts, growingTable, heading, readPage, toolbar } from "../widgets";
 import { ordersOf } from "./order-list";
 import { signed, statement } from "./statement";
 

@@ -2,18 +2,19 @@
 
 import type { Entry, Order, Refund, Shipment, VoidedShipment } from "kassa-client";
 import { make } from "../../dom";
+import { money } from "../../shared/amounts";
+import { showTime } from "../../shared/dates";
+import { plural, present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { actionButtons, type Subject } from "../actions/dialog";
 import { orderSubject } from "../actions/order";
 import { refundCorrections } from "../actions/refund-corrections";
 import { shipmentCorrections } from "../actions/shipment-corrections";
 import { slipPath } from "../addresses";
-import { money } from "../amounts";
 import { kassa } from "../api";
-import { showTime } from "../dates";
+import { describeUnits, listUnits } from "../names";
 import { hasLevel4 } from "../settings";
-import { link, muted, paragraphs, present, toolbar } from "../widgets";
-import { describeUnits, listUnits, plural, unitCount } from "../wording";
+import { link, muted, paragraphs, toolbar } from "../widgets";
 
 /** How far back the customer's statement is searched. */
 const STATEMENT_PAGES_MAX = 8;

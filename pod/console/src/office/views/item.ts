@@ -3,19 +3,19 @@
 import type { Item, Location, Order } from "kassa-client";
 import { queryString } from "kassa-client/transport";
 import { count, make } from "../../dom";
+import { exact, money } from "../../shared/amounts";
+import { unitsToShip } from "../../shared/pricing";
+import { locationName, locationsByUse, locationsOf, present, pricesOf, totalUnits } from "../../shared/wording";
 import { isolate } from "../../text";
 import { itemChanges } from "../actions/changes";
 import { actionButtons, type Offer } from "../actions/dialog";
 import { putOnSale, receive, recount, removePrice, rename, reprice, takeOffSale, transfer } from "../actions/item";
-import { exact, money } from "../amounts";
 import { itemPath } from "../addresses";
 import { kassa } from "../api";
 import { itemName } from "../names";
-import { unitsToShip } from "../pricing";
 import { hasLevel4 } from "../settings";
 import { mistypedRecall, unpayablePrice } from "../warnings";
-import { address, badge, card, type Column, type Fact, facts, growingTable, heading, present, table, tabs, toolbar, warningNotes } from "../widgets";
-import { locationName, locationsByUse, locationsOf, pricesOf, totalUnits } from "../wording";
+import { address, badge, card, type Column, type Fact, facts, growingTable, heading, table, tabs, toolbar, warningNotes } from "../widgets";
 import { CUSTOMER, FILTERS, ID, PLACED } from "./order-list";
 import { signed, statement } from "./statement";
 

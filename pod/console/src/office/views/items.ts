@@ -2,14 +2,14 @@
 
 import type { Item } from "kassa-client";
 import { count, make } from "../../dom";
+import { money } from "../../shared/amounts";
+import { alphabetically, plural, present, pricesOf, totalUnits } from "../../shared/wording";
 import { isolate } from "../../text";
 import { itemPath } from "../addresses";
-import { money } from "../amounts";
 import { kassa } from "../api";
 import { field, input } from "../fields";
 import { itemName, type Named, nameOf } from "../names";
-import { badge, button, type Child, type Column, empty, focusRow, heading, link, muted, present, table, toolbar } from "../widgets";
-import { alphabetically, plural, pricesOf, totalUnits } from "../wording";
+import { badge, button, type Child, type Column, empty, focusRow, heading, link, muted, table, toolbar } from "../widgets";
 
 const BATCH_ITEMS = 5000;
 const PAGE_SIZE = 1000;

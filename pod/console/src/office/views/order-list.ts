@@ -2,16 +2,16 @@
 
 import type { FindOrdersQuery, Order } from "kassa-client";
 import { count, make } from "../../dom";
+import { money } from "../../shared/amounts";
+import { showTime } from "../../shared/dates";
+import { isRefundedInFull, possiblyOwed, unshippedUnits } from "../../shared/pricing";
+import { present, totalQuantity } from "../../shared/wording";
 import { isolate } from "../../text";
-import { money } from "../amounts";
 import { customerPath, orderPath } from "../addresses";
 import { kassa } from "../api";
-import { showTime } from "../dates";
-import { learnNames } from "../names";
-import { isRefundedInFull, possiblyOwed, unshippedUnits } from "../pricing";
+import { describeUnits, learnNames } from "../names";
 import { hasLevel4 } from "../settings";
-import { badge, type Column, link, type List, paragraphs, present, type Tone } from "../widgets";
-import { describeUnits, totalQuantity } from "../wording";
+import { badge, type Column, link, type List, paragraphs, type Tone } from "../widgets";
 
 /** The list to pack names so many lines of each parcel. */
 const LINES_NAMED = 2;

@@ -2,18 +2,18 @@
 
 import type { Entry, Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
+import { exact, min, money, sum } from "../../shared/amounts";
+import { showTime } from "../../shared/dates";
+import { amountLeft, possiblyOwed, settleable, unitsToReturn, unitsToShip, unrepaidVoids, unshippedUnits } from "../../shared/pricing";
+import { present, totalQuantity } from "../../shared/wording";
 import { isolate } from "../../text";
 import { actionButtons, type Offer } from "../actions/dialog";
 import { orderSubject, readOrder, release, shipping } from "../actions/order";
 import { cancel, refund } from "../actions/refund";
 import { settle } from "../actions/refund-corrections";
-import { exact, min, money, sum } from "../amounts";
 import { customerPath, slipPath } from "../addresses";
-import { showTime } from "../dates";
-import { amountLeft, possiblyOwed, settleable, unitsToReturn, unitsToShip, unrepaidVoids, unshippedUnits } from "../pricing";
 import { hasLevel4, shopLink } from "../settings";
-import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, present, table, toolbar, warningNotes } from "../widgets";
-import { totalQuantity } from "../wording";
+import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, table, toolbar, warningNotes } from "../widgets";
 import { history, isSettled, laterEntries } from "./history";
 import { itemCell } from "./items";
 import { status } from "./order-list";

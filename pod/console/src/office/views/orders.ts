@@ -1,9 +1,10 @@
 // The list of orders, with its filters and pages.
 
 import { make } from "../../dom";
-import { dayAfter, startOf } from "../dates";
+import { dayAfter, startOf } from "../../shared/dates";
+import { present } from "../../shared/wording";
 import { field, form, input } from "../fields";
-import { deferred, go, heading, link, present, readPage, showPage, tabs, toolbar } from "../widgets";
+import { deferred, go, heading, link, readPage, showPage, tabs, toolbar } from "../widgets";
 import { FILTERS, parcelQuery, WITH_CONTENTS } from "./order-list";
 import { ownShareOf, shareForm } from "./share";
 

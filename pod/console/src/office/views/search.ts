@@ -2,11 +2,12 @@
 
 import { isRefused, type Order } from "kassa-client";
 import { make } from "../../dom";
+import { present } from "../../shared/wording";
 import { isolate } from "../../text";
 import { customerPath, itemPath } from "../addresses";
 import { kassa } from "../api";
 import { itemName } from "../names";
-import { card, empty, growingTable, heading, link, type List, present, readPage, table, toolbar } from "../widgets";
+import { card, empty, growingTable, heading, link, type List, readPage, table, toolbar } from "../widgets";
 import { orderList, ordersOf } from "./order-list";
 
 const REF = /^[\w-]{32}$/;

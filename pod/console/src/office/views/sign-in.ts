@@ -1,9 +1,10 @@
 // Asks for a token. The address stays as it is, so a bookmark leads to its view afterwards.
 
 import { make } from "../../dom";
+import { present } from "../../shared/wording";
 import { field, form, input } from "../fields";
 import { signInAllTabs } from "../token";
-import { errorNote, heading, muted, present, refresh, warningNotes } from "../widgets";
+import { errorNote, heading, muted, refresh, warningNotes } from "../widgets";
 
 export function signInView(refusal: string, hasDroppedWrite: boolean) {
   const token = input({ type: "password", required: true, pattern: "\\s*[!-~]+\\s*", title: "A token begins with kassa_" });

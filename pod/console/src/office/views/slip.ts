@@ -2,16 +2,16 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
+import { showTime } from "../../shared/dates";
+import { isRefundedInFull, type LineUnits, unshippedUnits } from "../../shared/pricing";
+import { alphabetically, locationName, orderTitle, plural, present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { actionButtons } from "../actions/dialog";
 import { orderSubject, readOrder, refundWarning, shipping } from "../actions/order";
 import { orderPath } from "../addresses";
-import { showTime } from "../dates";
 import { nameOf } from "../names";
-import { isRefundedInFull, type LineUnits, unshippedUnits } from "../pricing";
 import { shopLink } from "../settings";
-import { button, empty, type Fact, facts, heading, link, present, table, toolbar, warningNotes } from "../widgets";
-import { alphabetically, locationName, orderTitle, plural, unitCount } from "../wording";
+import { button, empty, type Fact, facts, heading, link, table, toolbar, warningNotes } from "../widgets";
 
 export async function slipView(ref: string, shipmentId: string | null) {
   const order = await readOrder(ref);

@@ -2,11 +2,12 @@
 
 import type { Entry } from "kassa-client";
 import { make } from "../../dom";
+import { money } from "../../shared/amounts";
+import { showTime } from "../../shared/dates";
+import { present } from "../../shared/wording";
 import { isolate } from "../../text";
-import { money } from "../amounts";
 import { orderPath } from "../addresses";
-import { showTime } from "../dates";
-import { type Column, growingTable, link, type List, present } from "../widgets";
+import { type Column, growingTable, link, type List } from "../widgets";
 
 const KINDS: Record<string, string> = {
   "customer.opened": "Customer created",

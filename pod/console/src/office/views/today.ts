@@ -2,11 +2,12 @@
 
 import type { Item } from "kassa-client";
 import { count, make } from "../../dom";
-import { type Currency, currencyName, exact, money } from "../amounts";
+import { type Currency, currencyName, exact, money } from "../../shared/amounts";
+import { dayAfter, showTime, ZONE } from "../../shared/dates";
+import { present } from "../../shared/wording";
 import { kassa } from "../api";
-import { dayAfter, showTime, ZONE } from "../dates";
 import { field, form, quantityInput } from "../fields";
-import { button, card, deferred, empty, type Fact, facts, go, growingTable, heading, link, muted, present, type Query, readPage, refresh, showPage, tabs, toolbar } from "../widgets";
+import { button, card, deferred, empty, type Fact, facts, go, growingTable, heading, link, muted, type Query, readPage, refresh, showPage, tabs, toolbar } from "../widgets";
 import { type DaySums, salesChart } from "./chart";
 import { AVAILABLE, ITEM } from "./items";
 import { CUSTOMER, FILTERS, ID, TOTAL } from "./order-list";

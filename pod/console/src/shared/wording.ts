@@ -1,27 +1,19 @@
-// How the office words the things that several views and actions mention.
+// How both pages word the things that several of their parts mention.
 
 import type { Customer, Item, Location, Order } from "kassa-client";
 import { count } from "../dom";
 import { isolate } from "../text";
 import type { Currency } from "./amounts";
-import { itemName } from "./names";
 import type { LineUnits } from "./pricing";
 
-const LINES_NAMED_MAX = 8;
+/** Leaves out the parts whose condition was false. */
+export const present = <T>(...parts: (T | false | null | undefined | "")[]) => parts.filter(Boolean) as T[];
 
 export const plural = (number: number, noun: string) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
 
 export const totalQuantity = (lines: LineUnits[]) => lines.reduce((units, line) => units + line.quantity, 0);
 
 export const unitCount = (lines: LineUnits[]) => plural(totalQuantity(lines), "unit");
-
-/** A text for each of the first lines, such as "2 × Red mug (MUG-1)", and one for the rest. */
-export function describeUnits(order: Order, lines: LineUnits[], most = LINES_NAMED_MAX) {
-  const named = lines.slice(0, most).map(({ line, quantity }) => `${count(quantity)}\u00a0×\u00a0${itemName(order.lines[line]!)}`);
-  return lines.length > most ? [...named, `and ${plural(lines.length - most, "more line")}`] : named;
-}
-
-export const listUnits = (order: Order, lines: LineUnits[]) => describeUnits(order, lines).join(", ");
 
 /** Sorts "A-9" before "A-10". */
 export const alphabetically = new Intl.Collator("en", { numeric: true }).compare;

@@ -19,6 +19,8 @@ x-pod: &pod
     KASSA_OPERATOR: "[::]:8100"
     # For trying it out. docs/operating.md#tokens tells how to ask for tokens instead.
     KASSA_API_OPEN: "true"
+    # Also for trying it out: empty volumes begin a new shop without `kassa init`.
+    KASSA_CLUSTER_JOIN_ONLY: "false"
     KASSA_FABRIC: "[::]:8200"
     KASSA_DATA: /data
     KASSA_TLS_CA: /certs/ca.crt

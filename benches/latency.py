@@ -72,6 +72,7 @@ def start_pods(ends: contextlib.ExitStack, kassa: str, leaders: str) -> None:
     for pod in range(PODS):
         ports = [f"--{name}=127.0.0.1:{PORT + 100 * at + pod}" for at, name in enumerate(["http", "operator", "fabric"])]
         settings = [f"--pod={pod}", f"--peers={peers}", f"--data={folder / str(pod)}", f"--set=cluster.leaders={leaders}"]
+        settings.append("--set=cluster.join_only=false")
         process = ends.enter_context(subprocess.Popen([kassa, "serve", *ports, *settings], stderr=subprocess.DEVNULL))
         ends.callback(process.kill)
     deadline = time.monotonic() + READY_WITHIN_S

@@ -63,7 +63,17 @@ done
 for overlay in k8s/overlays/* "$work/monitored"; do
   kubectl kustomize "$overlay" | as_json >"$work/objects.json"
   spared=$(jq --raw-output '.[] | select(.metadata.labels["app.kubernetes.io/name"] | not) | .kind' "$work/objects.json")
-  [ "$spared" = Namespace ] || fail "$overlay: the command that removes kassa has to spare the Namespace alone, and spares: $spared"
+  forms=$(jq '[.. | objects | select(.name == "KASSA_CLUSTER_JOIN_ONLY")] | length' "$work/objects.json")
+  if [ "$overlay" = k8s/overlays/minikube ]; then
+    [ "$spared" = Namespace ] || fail "$overlay: the command that removes kassa has to spare the Namespace alone, and spares: $spared"
+    jq --exit-status '.[] | select(.kind == "Namespace") | .metadata.annotations | .["kustomize.toolkit.fluxcd.io/prune"] == "disabled"
+      and .["argocd.argoproj.io/sync-options"] == "Prune=false,Delete=false"' "$work/objects.json" >/dev/null ||
+      fail "$overlay: Argo CD or Flux would delete the Namespace"
+    [ "$forms" = 1 ] || fail "$overlay: its pods would wait for kassa init"
+  else
+    [ -z "$spared" ] || fail "$overlay: every object needs the label app.kubernetes.io/name, and none may be the Namespace: $spared"
+    [ "$forms" = 0 ] || fail "$overlay: its pods would form a cluster without kassa init"
+  fi
   jq --exit-status 'all(.kind != "Secret" and .kind != "Job")' "$work/objects.json" >/dev/null ||
     fail "$overlay: an update would replace a Secret, or fail on a Job"
 done

@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use indicatif::{HumanBytes, ProgressBar};
 use kassa_client::Target;
 use kassa_client::operate::{self, Cluster};
+use kassa_client::status::{self, NoStatus};
 use kassa_runtime::faults::SlowDisk;
 use kassa_server::operator::builds::{self, Builds};
 use kassa_server::operator::findings::{self, Finding, Kind, config_hints, zones};
@@ -53,11 +54,11 @@ pub fn run(args: &DoctorArgs) -> anyhow::Result<Exit> {
         Some(dir) => (of_directory(dir), Vec::new()),
         None => {
             let pods = args.cluster.pods()?;
-            let reports = kassa_client::runtime()?.block_on(look(&pods))?;
+            let runtime = kassa_client::runtime()?;
+            let reports = runtime.block_on(look(&pods))?;
             let mut found = findings::of_reports(&reports);
             for finding in found.iter_mut().filter(|finding| finding.kind == Kind::NoCluster) {
-                finding.what +=
-                    &format!(" at {}", pods.iter().map(Target::url).collect::<Vec<_>>().join(", "));
+                *finding = Kind::NoCluster.found(runtime.block_on(why_no_pod_reports(&pods)));
             }
             // A pod may be down because of its disk, and cannot report that. So check its directory from here.
             let is_down = |pod: &u8| reports.iter().all(|report| report.status.pod != *pod);
@@ -103,6 +104,16 @@ async fn look(pods: &[Target]) -> anyhow::Result<Vec<Report>> {
         Some(refusal) if reports.is_empty() => Err(refusal),
         _ => Ok(reports),
     }
+}
+
+/// A pod has no report until it runs, but says what it waits for.
+async fn why_no_pod_reports(pods: &[Target]) -> String {
+    for (pod, answer) in pods.iter().zip(join_all(pods.iter().map(status::readiness)).await) {
+        if let Err(NoStatus::Other(why)) = answer {
+            return format!("{} is not ready: {why}", pod.url());
+        }
+    }
+    format!("no pod answers at {}", pods.iter().map(Target::url).collect::<Vec<_>>().join(", "))
 }
 
 fn text(found: &[Finding], reports: &[Report], builds: &Builds) -> String {

@@ -6,7 +6,10 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 6] = [
     ("a shop", &["up", "import", "export", "report", "audit", "webhooks", "token", "openapi"]),
     ("watching a cluster", &["status", "doctor", "trace", "health"]),
-    ("running pods", &["serve", "scale", "drain", "replace", "forget", "upgrade", "certs", "nginx-config"]),
+    (
+        "running pods",
+        &["serve", "init", "scale", "drain", "replace", "forget", "upgrade", "certs", "nginx-config"],
+    ),
     ("backups and stored data", &["backup", "restore", "trim", "check", "recover", "convert"]),
     ("testing and measuring", &["verify", "bench", "compare", "torture"]),
     ("your shell", &["completions", "man"]),

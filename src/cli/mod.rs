@@ -17,6 +17,7 @@ mod forget;
 pub mod health;
 mod help;
 mod import;
+mod init;
 mod manual;
 pub mod nginx_config;
 mod period;
@@ -75,6 +76,8 @@ enum Command {
     },
     /// Run one pod
     Serve(serve::ServeArgs),
+    /// Begin a new shop: let pods with empty disks form a cluster
+    Init(init::InitArgs),
     /// Show the pods, their shards and leaders, and any problems
     Status(status::StatusArgs),
     /// Find what is wrong with disks, links, clocks, certificates and settings, and say what to do
@@ -196,6 +199,7 @@ fn run_command() -> anyhow::Result<Exit> {
     match command {
         Command::Up { args, zones, fixture } => up::run_with(&args, zones, fixture).map(|()| Exit::Done),
         Command::Serve(args) => serve::run(&args),
+        Command::Init(args) => init::run(&args),
         Command::Status(args) => status::run(&args),
         Command::Doctor(args) => doctor::run(&args),
         Command::Trace(args) => trace::run(&args),

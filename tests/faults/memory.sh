@@ -41,7 +41,7 @@ for pod in 0 1 2; do
   (
     echo $BASHPID >"$(group $pod)/cgroup.procs"
     exec "$kassa" serve --pod $pod --peers "$peers" --data "$work/pod-$pod" --http 127.0.0.1:$((port + pod)) \
-      --operator 127.0.0.1:$((port + 10 + pod)) --fabric 127.0.0.1:$((port + 20 + pod)) 2>"$work/log-$pod"
+      --operator 127.0.0.1:$((port + 10 + pod)) --fabric 127.0.0.1:$((port + 20 + pod)) --set cluster.join_only=false 2>"$work/log-$pod"
   ) &
   pids+=($!)
 done

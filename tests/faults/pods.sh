@@ -31,7 +31,7 @@ start_pod() {
   "${3:-$kassa}" serve --pod "$1" --data "$data/pod-$1/disk" --peers "$peers" --with-parent $$ \
     --http "127.0.0.1:$((port + $1))" --operator "127.0.0.1:$((port + 100 + $1))" --fabric "127.0.0.1:$((port + 200 + $1))" \
     --set cluster.replace_lost_after_s=1 ${2:+--set "cluster.zone=$2"} --set "cluster.pods=${founders:-${#pods[@]}}" \
-    --faults-from-stdin <>"$work/faults-$1" >>"$data/pod-$1/log" 2>&1 &
+    --set cluster.join_only=false --faults-from-stdin <>"$work/faults-$1" >>"$data/pod-$1/log" 2>&1 &
   pids[$1]=$!
 }
 

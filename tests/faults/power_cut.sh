@@ -77,7 +77,7 @@ start_pods() {
     "$kassa" serve --pod "$pod" --data "$work/disk-$pod/pod" --http "127.0.0.1:$((port + pod))" \
       --operator "127.0.0.1:$((port + 100 + pod))" --fabric "127.0.0.1:$((port + 200 + pod))" \
       --peers "0=127.0.0.1:$((port + 200)),1=127.0.0.1:$((port + 201)),2=127.0.0.1:$((port + 202))" \
-      --set cluster.shards=4 --set "limits.log_bytes_max=$1" >>"$data/pod-$pod/log" 2>&1 &
+      --set cluster.shards=4 --set cluster.join_only=false --set "limits.log_bytes_max=$1" >>"$data/pod-$pod/log" 2>&1 &
     pods+=($!)
   done
   for pod in 0 1 2; do eventually ready "$pod"; done

@@ -73,6 +73,7 @@ rules() {
 apply() { k8s/apply.sh "$work/k8s/overlays/production" >/dev/null; }
 
 start_control_plane
+kubectl apply --filename k8s/base/namespace.yaml >/dev/null
 cp -R k8s "$work/k8s"
 kustomization=$work/k8s/overlays/production/kustomization.yaml
 sed -i '/cert-manager$/d' "$kustomization"

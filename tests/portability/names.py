@@ -85,7 +85,7 @@ def pod(number, *hosts):
     peers = ",".join(f"{peer}={host}:{FABRIC + peer}" for peer, host in enumerate(hosts))
     ports = {"http": SHOP, "operator": OPERATOR, "fabric": FABRIC}
     flags = [f"--{flag}=127.0.0.1:{port + number}" for flag, port in ports.items()]
-    return running("serve", f"--pod={number}", f"--peers={peers}", f"--data=/{hosts[-1]}-{number}", *flags, KASSA_API_HOSTS="listed.test,feed.shop.test")
+    return running("serve", f"--pod={number}", f"--peers={peers}", f"--data=/{hosts[-1]}-{number}", *flags, "--set=cluster.join_only=false", KASSA_API_HOSTS="listed.test,feed.shop.test")
 
 
 def is_ready():

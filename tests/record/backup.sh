@@ -13,7 +13,7 @@ work=$(mktemp -d)
 trap 'kill "$pod"; wait; rm -rf "$work"' EXIT
 cd "$work"
 "$kassa" serve --pod 0 --peers "0=127.0.0.1:$((port + 2))" --fabric "127.0.0.1:$((port + 2))" --http "127.0.0.1:$port" \
-  --operator "127.0.0.1:$((port + 1))" --data data --set cluster.shards=2 2>log &
+  --operator "127.0.0.1:$((port + 1))" --data data --set cluster.shards=2 --set cluster.join_only=false 2>log &
 pod=$!
 until curl -fso /dev/null "127.0.0.1:$port/readyz"; do sleep 0.1; done
 operate() { "$kassa" "$@" --url "127.0.0.1:$((port + 1))"; }

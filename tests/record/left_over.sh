@@ -7,7 +7,7 @@ set -euo pipefail
 # `kassa up` would delete that directory.
 peers=$(for pod in 0 1 2 3; do echo "$pod=127.0.0.1:$((port + 200 + pod))"; done | paste -sd,)
 for pod in 0 1 2 3; do
-  "$kassa" serve --pod "$pod" --peers "$peers" --data "pod-$pod" --set cluster.pods=3 --set cluster.shards=2 \
+  "$kassa" serve --pod "$pod" --peers "$peers" --data "pod-$pod" --set cluster.pods=3 --set cluster.shards=2 --set cluster.join_only=false \
     --http "127.0.0.1:$((port + pod))" --operator "127.0.0.1:$((port + 100 + pod))" --fabric "127.0.0.1:$((port + 200 + pod))" 2>>up.log &
   background+=($!)
 done

@@ -1,4 +1,5 @@
-# A test cluster: one node, little memory, certificates made in the cluster, and no tokens. Its label lets the drills run.
+# A test cluster: one node, little memory, certificates made in the cluster, and no tokens. Empty volumes begin a new shop without
+# `kassa init`. The label lets the drills run.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: kassa
@@ -23,6 +24,7 @@ patches:
       - {op: replace, path: /spec/template/spec/containers/0/resources, value: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 256Mi}}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: KASSA_API_OPEN, value: "true"}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: KASSA_CLUSTER_LEADERS, value: gathered}}
+      - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: KASSA_CLUSTER_JOIN_ONLY, value: "false"}}
       - {op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 2Gi}
   - target: {kind: Deployment, name: nginx}
     patch: |

@@ -24,3 +24,5 @@ images:
     newTag: 0.7.0
 patches:
   - path: kassa.yaml
+  # The namespace is created separately, so that `kubectl delete -k` spares it, with its claims and Secrets.
+  - patch: '{$patch: delete, apiVersion: v1, kind: Namespace, metadata: {name: kassa}}'

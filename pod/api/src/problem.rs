@@ -78,6 +78,7 @@ codes! {
     NotReplaced = CONFLICT, "not_replaced", "Disk not replaced";
     NotScaled = CONFLICT, "not_scaled", "Number of pods not changed";
     NotForgotten = CONFLICT, "not_forgotten", "Pod not given up";
+    NotFormed = CONFLICT, "not_formed", "Cluster not formed";
     NotUpgraded = CONFLICT, "not_upgraded", "Cluster level not raised";
     UpgradeNeeded = CONFLICT, "upgrade_needed", "Cluster level too low";
     CursorExpired = GONE, "cursor_expired", "Cursor expired";

@@ -8,9 +8,9 @@
 //! since it may have voted with the old disk and forgotten those votes. It waits until the others have agreed that its new disk
 //! replaces the lost one.
 //!
-//! A cluster with zones may outlive the disks of all its founding pods. Those pods must not form a second cluster when they
-//! return empty, so they first ask every other address: see [`Forming::after_asking`]. An operator who knows that the cluster
-//! exists can rule the formation out: see [`Forming::only_joining`].
+//! Empty founders cannot tell a new shop from disks that are missing, so by default they form nothing: see
+//! [`Forming::only_joining`]. An operator then allows [one attempt](super::init). A cluster may outlive the disks of all its
+//! founders, so that attempt first asks every other address: see [`Forming::after_asking`].
 //!
 //! A pod that has left its cluster prevents no formation. Such a pod is normally switched off, so no safety can rest on its word.
 
@@ -36,6 +36,8 @@ pub struct Forming {
     formed: Option<Formed>,
     /// The disk that the cluster has on record for this pod's number, if that differs from this pod's actual disk.
     other_disk: Option<DiskId>,
+    /// The pods that have told of `other_disk`, each with its own disk.
+    witnesses: BTreeMap<PodId, DiskId>,
     /// How long a pod that has lost its disk waits before the other pods automatically copy its shards to the new, empty disk.
     /// `None` if only an operator can start that.
     refilled_after: Option<Duration>,
@@ -55,6 +57,7 @@ impl Forming {
             hello,
             formed: None,
             other_disk: None,
+            witnesses: BTreeMap::new(),
             refilled_after,
             may_form: true,
         };
@@ -84,9 +87,39 @@ impl Forming {
         Self { may_form: false, formed: None, ..self }
     }
 
-    /// Whether this pod may form a cluster, all founders have been heard, and no pod has told of an existing cluster.
+    /// Whether a peer's cluster knows another disk for this pod.
+    pub(crate) const fn has_met_cluster(&self) -> bool {
+        self.other_disk.is_some()
+    }
+
+    /// Names the pods that keep this pod from forming a cluster.
+    pub(crate) fn missing(&self) -> String {
+        if let Some(silent) = self.unanswered.first().filter(|_| self.has_founders()) {
+            return format!(
+                "{silent}, which may belong to an existing cluster; if there is none, start that pod, repair DNS, or take the \
+                 pod out of `peers`"
+            );
+        }
+        let name = |pod: &PodId| {
+            if self.left_over.contains(pod) { format!("{pod} ({LEFT_OVER})") } else { pod.to_string() }
+        };
+        let missing: Vec<String> =
+            self.pods.iter().filter(|pod| !self.heard.contains_key(pod)).map(name).collect();
+        missing.join(", ")
+    }
+
+    /// Whether this pod may form a cluster, and all founders have been heard.
     fn has_founders(&self) -> bool {
-        self.may_form && self.other_disk.is_none() && self.heard.keys().eq(&self.pods)
+        self.may_form && self.heard.keys().eq(&self.pods)
+    }
+
+    /// Forgets the cluster that this pod has met, once all pods that told of it have other disks. Otherwise an operator who
+    /// empties the pods one at a time could not begin a new shop without restarting them again.
+    fn forget_erased_cluster(&mut self, theirs: &Hello) {
+        self.witnesses.retain(|pod, disk| *pod != theirs.pod || *disk == theirs.disk);
+        if self.witnesses.is_empty() {
+            self.other_disk = None;
+        }
     }
 
     fn conclude(&mut self) {
@@ -122,6 +155,7 @@ impl Meeting for Forming {
         }
         self.hello.check(theirs)?;
         self.left_over.remove(&theirs.pod);
+        self.forget_erased_cluster(theirs);
         let Some(formed) = &theirs.formed else {
             // Only the founding pods' disks make up the cluster id. Any other peer waits to be added later.
             if self.pods.contains(&theirs.pod) {
@@ -140,7 +174,8 @@ impl Meeting for Forming {
         // If the cluster has no disk on record for this pod, the pod is new, and keeps waiting until `kassa scale` adds it.
         let Some(known) = formed.disk_of(pod) else { return Ok(()) };
         if known != disk {
-            self.other_disk = Some(known);
+            (self.other_disk, self.may_form) = (Some(known), false);
+            self.witnesses.insert(theirs.pod, theirs.disk);
             return Err(Refusal::OtherDisk { pod, theirs: disk, ours: known });
         }
         if formed.times_replaced(pod) > 0 {
@@ -162,24 +197,13 @@ impl Meeting for Forming {
             let more = pod.0 + 1;
             return format!("{pod} is not wanted yet: `kassa scale {more}` lets it in");
         }
-        if let Some(silent) = self.unanswered.first().filter(|_| self.has_founders()) {
-            return format!(
-                "the cluster has not formed yet: waiting for {silent}, which may belong to an existing cluster; if there is \
-                 none, start that pod, repair DNS, or take the pod out of `peers`"
-            );
-        }
         let Some(known) = self.other_disk else {
-            if !self.may_form {
-                return "no pod of an existing cluster has answered, and `cluster.join_only` forbids a new one: start such a \
-                        pod"
-                    .to_owned();
+            if self.may_form {
+                return format!("the cluster has not formed yet: waiting for {}", self.missing());
             }
-            let missing = self.pods.iter().filter(|pod| !self.heard.contains_key(pod));
-            let name = |pod: &PodId| {
-                if self.left_over.contains(pod) { format!("{pod} ({LEFT_OVER})") } else { pod.to_string() }
-            };
-            let missing: Vec<String> = missing.map(name).collect();
-            return format!("the cluster has not formed yet: waiting for {}", missing.join(", "));
+            return "this pod's disk is empty, and no pod with data has answered. If the shop exists, mount its disks, and start \
+                    its pods again. Only for a new shop, run `kassa init` with the --url of this pod's operators' port"
+                .to_owned();
         };
         let refilled = match self.refilled_after {
             Some(after) => format!(
@@ -266,6 +290,23 @@ mod tests {
     }
 
     #[test]
+    fn a_pod_that_has_met_a_cluster_joins_a_new_one_only_after_all_pods_that_told_of_it_were_wiped() {
+        let list = |disks: [u128; 3]| Some(Formed::new((0..).map(PodId).zip(disks.map(DiskId)).collect()));
+        let mut wiped = forming(0, 20);
+        for (pod, disk) in [(1, 11), (2, 12)] {
+            wiped.learn(&Hello { formed: list([10, 11, 12]), ..hello(pod, disk) }).unwrap_err();
+        }
+        let founder = Hello { formed: list([20, 21, 22]), ..hello(1, 21) };
+        wiped.learn(&founder).unwrap();
+        assert_eq!(wiped.found(), None, "pod 2 may still have its data");
+        wiped.learn(&hello(1, 21)).unwrap();
+        wiped.learn(&hello(2, 22)).unwrap();
+        assert_eq!(wiped.found(), None, "it forms none by itself");
+        wiped.learn(&founder).unwrap();
+        assert_eq!(wiped.found(), founder.formed);
+    }
+
+    #[test]
     fn a_wiped_pod_joins_once_its_disk_is_the_known_one() {
         let mut vector = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
         let mut wiped = forming(2, 99);
@@ -335,7 +376,7 @@ mod tests {
         let mut joiner = forming(2, 99).only_joining();
         [0, 1].into_iter().for_each(|pod| joiner.learn(&hello(pod, pod.into())).unwrap());
         assert_eq!(joiner.found(), None);
-        assert!(joiner.waits_for().contains("`cluster.join_only`"));
+        assert!(joiner.waits_for().contains("mount its disks"));
         let mut old = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
         old.replaced.insert(PodId(2), Replacement { disk: DiskId(99), count: 1 });
         joiner.learn(&Hello { formed: Some(old.clone()), ..hello(0, 10) }).unwrap();

@@ -12,8 +12,8 @@
 //! # Layout
 //! - [`identity`] and [`formed`]: which pod a data directory is, and of which cluster.
 //! - [`hello`], [`handshake`] and [`tls`]: how two pods introduce and authenticate themselves.
-//! - [`meeting`]: the exchange of hellos before a pod has links. A new pod uses it for [`formation`] of the cluster, and every
-//!   starting pod for the [`roll_call`], which checks that its disk is up to date.
+//! - [`meeting`]: the exchange of hellos before a pod has links. A new pod uses it for [`formation`] of the cluster, also in
+//!   an attempt of [`init`]. Every starting pod uses it for the [`roll_call`], which checks that its disk is up to date.
 //! - [`Links`]: the event loop's interface. `outgoing` and `incoming` are the two ends of a link, and [`frame`] is the codec.
 //! - `handshake_limit` bounds concurrent handshakes, `log_throttle` drops repeated warnings, and [`faults`] injects faults.
 
@@ -26,6 +26,7 @@ mod handshake_limit;
 pub mod hello;
 pub mod identity;
 mod incoming;
+pub mod init;
 mod log_throttle;
 pub mod meeting;
 mod outgoing;

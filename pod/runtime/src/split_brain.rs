@@ -92,7 +92,7 @@ pub(crate) fn reason(by: PodId, cluster: &str) -> String {
         "{SERVES_NOBODY}. First find out whether it has the shop's orders: `kassa export orders` still lists all of its orders. It \
          formed from empty disks beside an older cluster, which has pod {}. If no order of the shop is missing, stop the older \
          cluster's pods, and restart each pod of this one with `cluster.confirm = \"{cluster}\"`. If the shop's earlier orders are \
-         missing, keep the export, move the data of this cluster's pods away, and start them with `cluster.join_only = true`",
+         missing, keep the export, move the data of this cluster's pods away, and start them again without `cluster.join_only = false`",
         by.0
     )
 }

@@ -8,6 +8,7 @@ pub mod access;
 mod advice;
 mod args;
 mod directory;
+mod formation;
 mod links;
 mod majority;
 pub mod memory;
@@ -46,7 +47,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use stop::{Signals, Stop};
 use tokio::net::TcpListener;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
 /// The capacity of the event loop's inbox. Requests of clients may fill half of it.
@@ -110,6 +111,7 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let (handle, inbox) = Handle::channel(INBOX_EVENTS_MAX, faults.clock.clone());
     let shop =
         Arc::new(Shop::new(handle.clone(), &limits.api, gate).allowing_test_data(config.allow_test_data));
+    let (init, inits) = mpsc::channel(1);
     let setup = operator::Setup {
         pod: config.pod,
         peer_address: peer_address.expect("the configuration lists this pod among the peers"),
@@ -117,6 +119,7 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
         settings: terms::advised(&config),
         collector: config.otlp.clone(),
         slow_disk: faults.disk.clone(),
+        init,
     };
     let sources =
         operator::Sources::new(handle.clone(), shop.clone(), &config.data, config.statefulset.clone());
@@ -127,7 +130,7 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let clients = port::spawn_shops(http, front, limits.api.clone(), closed);
     let start = Start { config, limits, handle: handle.clone(), inbox, fabric, network, faults };
     let running = tokio::select! {
-        running = start.run() => Some(running?),
+        running = start.run(inits) => Some(running?),
         () = signals.told(1) => None,
     };
     if let Some(event_loop) = running {

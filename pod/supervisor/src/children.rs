@@ -16,7 +16,7 @@ use std::fmt::Display;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, ChildStdin, Command};
@@ -53,8 +53,8 @@ pub struct Spec {
     pub name: String,
     pub program: PathBuf,
     pub arguments: Vec<String>,
-    /// One more argument, for all starts after it has been set. Clones share it.
-    pub late_argument: Arc<OnceLock<String>>,
+    /// One more argument, which may change between starts. Clones share it.
+    pub changing_argument: watch::Sender<Option<String>>,
     /// The child's port, if no other program may have it while the child does not run.
     pub port: Option<HeldPort>,
     pub log: PathBuf,
@@ -238,7 +238,7 @@ pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
     let error_log = log.try_clone().with_context(|| format!("cannot write {}", spec.log.display()))?;
     let mut command = Command::new(&spec.program);
     let stdin = if spec.hears { Stdio::piped() } else { Stdio::null() };
-    command.args(&spec.arguments).args(spec.late_argument.get());
+    command.args(&spec.arguments).args(spec.changing_argument.borrow().as_ref());
     command.stdin(stdin).stdout(log).stderr(error_log).process_group(0);
     for (name, _) in std::env::vars_os() {
         if name.to_str().is_some_and(is_own_variable) {

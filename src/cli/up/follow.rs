@@ -160,6 +160,11 @@ impl Running {
                 Some(Surplus::InTheWay)
             }
             _ if !data::is_used(&dir) => None,
+            // The pod has never joined, as after a growth that was undone. So it has no shard to report.
+            _ if !plan.is_needed(pod) && !data::has_data(&dir) => {
+                self.stop(which);
+                None
+            }
             // The pod may have been forgotten and wanted again between two looks.
             _ if pod < plan.pods => self.refusing.contains(&which).then_some(Surplus::InTheWay),
             _ if survey.has_left(pod) => {

@@ -1,7 +1,8 @@
 //! Lets the pods of a data directory form a cluster only once.
 //!
 //! Pods with empty directories cannot tell a first start from disks that are not mounted, and would serve an empty shop. So
-//! `cluster.toml` says "forming" until the cluster has formed, and without that mark each pod starts with `cluster.join_only`.
+//! `cluster.toml` says "forming" until the cluster has formed, and only with that mark does a pod start with
+//! `cluster.join_only = false`.
 
 use kassa_maintenance::data::layout;
 use kassa_supervisor::children::Spec;
@@ -29,11 +30,8 @@ pub struct Formation<'a> {
 }
 
 impl<'a> Formation<'a> {
-    /// Call this before any of `pods` starts. `is_forming` is the result of [`layout::begin`].
-    pub fn new(data: &'a Path, pods: &'a [Spec], is_forming: bool) -> Self {
-        if !is_forming {
-            let_only_join(pods);
-        }
+    /// `is_forming` is the result of [`layout::begin`].
+    pub const fn new(data: &'a Path, pods: &'a [Spec], is_forming: bool) -> Self {
         Self { data, pods, is_forming }
     }
 
@@ -42,7 +40,7 @@ impl<'a> Formation<'a> {
         if self.is_forming && layout::has_data(self.data) {
             self.is_forming = false;
             // The disks may also vanish before a restart within this run.
-            let_only_join(self.pods);
+            allow(self.pods, false);
             // After a failure, the next start removes the mark.
             if let Err(error) = layout::mark_formed(self.data) {
                 say(&format!("{error:#}"));
@@ -51,8 +49,9 @@ impl<'a> Formation<'a> {
     }
 }
 
-fn let_only_join(pods: &[Spec]) {
+/// Sets whether `pods` may form a cluster, from their next start on. The argument overrides the user's file and variables.
+pub fn allow(pods: &[Spec], may_form: bool) {
     for pod in pods {
-        pod.late_argument.get_or_init(|| "--set=cluster.join_only=true".to_owned());
+        pod.changing_argument.send_replace(Some(format!("--set=cluster.join_only={}", !may_form)));
     }
 }

@@ -31,7 +31,7 @@ use kassa_api::access::{Grant, Right};
 use kassa_client::demo::Demo;
 use kassa_client::place::{self, DATA_DEFAULT};
 use kassa_client::{Target, Token};
-use kassa_maintenance::data::{is_used, layout};
+use kassa_maintenance::data::{has_data, layout};
 use kassa_server::config::Config;
 use kassa_storage::durable;
 use kassa_supervisor::children::Spec;
@@ -166,7 +166,7 @@ async fn run_cluster(
 
     let mut gave_up = None;
     let mut welcomed = false;
-    let mut welcome = Welcome::new(&config, token, fixture.json);
+    let mut welcome = Welcome::new(&config, token, fixture.json, is_forming);
     let mut stop = pin!(stop);
     let mut look = tokio::time::interval(FOLLOW_EVERY);
     while gave_up.is_none() {
@@ -207,12 +207,13 @@ fn targets(ports: &[u16], token: Option<&Token>) -> Vec<Target> {
     ports.iter().map(|&port| Target::local(port).with_token(token)).collect()
 }
 
-/// The numbers of the pods to start: each pod that has a directory, since `kassa scale` may have changed the cluster's size.
+/// The numbers of the pods to start: each pod that has data, since `kassa scale` may have changed the cluster's size. A pod
+/// without data starts later, if the cluster wants it.
 ///
 /// The first `needed` pods start in any case. Until the cluster has formed, those are all founders. Afterwards they are as many as
 /// a shard has replicas: these pods never leave, so a missing directory means a lost disk.
 fn pods_to_start(data: &Path, needed: usize) -> Vec<u8> {
-    let starts = |&pod: &u8| usize::from(pod) < needed || is_used(&layout::pod(data, pod));
+    let starts = |&pod: &u8| usize::from(pod) < needed || has_data(&layout::pod(data, pod));
     (0..).take(PODS_MAX.into()).filter(starts).collect()
 }
 
@@ -338,6 +339,7 @@ async fn prepare(
         certs::ensure(&certificates)?;
     }
     let mut pods = shared.specs(&data, ports, !args.no_restart)?;
+    formation::allow(&pods, is_forming);
     let front = proxy.map(|it| it.prepare(&data, &config, &mut pods, http_port, &starting)).transpose()?;
     if front.is_none() {
         let advice = Nginx::advice();

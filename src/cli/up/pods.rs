@@ -9,7 +9,7 @@ use kassa_terminal::exit::say;
 use kassa_terminal::fail;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::sync::Arc;
+use tokio::sync::watch;
 use toml::{Table, Value};
 
 /// The configuration that all pods have in common, from a file and from flags.
@@ -68,6 +68,8 @@ impl Shared {
         }
         settings.push(Setting::new("`kassa up`", "cluster.pods", size.pods()));
         set(&mut table, "cluster.pods", &size.pods().to_string());
+        // Only an argument lets a pod form a cluster, so a pod that is started by hand with its file never does.
+        set(&mut table, "cluster.join_only", "true");
         let shared = Self { table, room };
         settings.extend(
             shared.own(0, Path::new(""), ports).map(|(key, text)| Setting::new("`kassa up`", key, text)),
@@ -124,7 +126,7 @@ impl Shared {
                 name: format!("pod {pod}"),
                 program: program.clone(),
                 arguments: arguments.map(str::to_owned).into(),
-                late_argument: Arc::default(),
+                changing_argument: watch::Sender::default(),
                 port: None,
                 log: dir.join("log"),
                 config: Some((config, text)),

@@ -15,7 +15,7 @@ use kassa_supervisor::prepared::PreparedFront;
 use kassa_terminal::fail;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::sync::Arc;
+use tokio::sync::watch;
 
 pub struct Proxy {
     nginx: Nginx,
@@ -80,7 +80,7 @@ impl Proxy {
             name: "nginx".into(),
             program: this.to_owned(),
             arguments,
-            late_argument: Arc::default(),
+            changing_argument: watch::Sender::default(),
             port: None,
             log: front.error_log.clone().into(),
             config: None,

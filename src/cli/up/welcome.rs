@@ -33,13 +33,14 @@ pub struct Welcome<'a> {
     config: &'a Config,
     token: Option<&'a Token>,
     json: bool,
+    is_new_shop: bool,
     began: Instant,
     said_why: bool,
 }
 
 impl<'a> Welcome<'a> {
-    pub fn new(config: &'a Config, token: Option<&'a Token>, json: bool) -> Self {
-        Self { config, token, json, began: Instant::now(), said_why: false }
+    pub fn new(config: &'a Config, token: Option<&'a Token>, json: bool, is_new_shop: bool) -> Self {
+        Self { config, token, json, is_new_shop, began: Instant::now(), said_why: false }
     }
 
     /// Waits until all ports are ready, and returns any hint to raise the cluster's level. The caller may cancel this future, for
@@ -81,8 +82,9 @@ impl<'a> Welcome<'a> {
     fn print_addresses(&self, cluster: &Prepared, upgrade_hint: Option<&str>) {
         let Urls { shop, pods, operators } = Urls::of(cluster);
         print::line(&format!(
-            "kassa is ready after {:.1} s: {} {}, data in {}",
+            "kassa is ready after {:.1} s{}: {} {}, data in {}",
             self.began.elapsed().as_secs_f64(),
+            if self.is_new_shop { " with a new, empty shop" } else { "" },
             pods.len(),
             if pods.len() == 1 { "pod" } else { "pods" },
             cluster.data.display()

@@ -71,7 +71,7 @@ fn an_empty_founder_forms_no_cluster_beside_the_pods_that_were_added() {
     fs::write(data.join("pod-3/identity"), "damaged").unwrap();
 
     let waiting = Process::start_parent(up_command(&data, &[]), 0);
-    (0..3).for_each(|pod| wait_for_reason(ports_of_up() + pod, "`cluster.join_only` forbids a new one"));
+    (0..3).for_each(|pod| wait_for_reason(ports_of_up() + pod, "mount its disks"));
     waiting.wait_line("is not ready yet");
     assert_eq!(waiting.lines_with("--fresh"), 0, "{:#?}", waiting.lines());
 }
@@ -85,9 +85,36 @@ fn a_pod_that_restarts_without_its_disk_waits_also_in_the_first_run() {
     kill(pod, Signal::STOP);
     unmount(&data, 0..1);
     kill(pod, Signal::KILL);
-    wait_for_reason(shop.port, "`cluster.join_only` forbids a new one");
+    wait_for_reason(shop.port, "mount its disks");
     shop.stop();
     assert_refused(&data, &[]);
+}
+
+#[test]
+fn up_lets_pods_form_only_at_first_whatever_the_users_settings_say() {
+    let _turn = heavy_turn();
+    for join_only in ["true", "false"] {
+        let dir = scratch();
+        let (data, file) = (dir.path().join("data"), dir.path().join("all.toml"));
+        fs::write(&file, format!("[cluster]\njoin_only = {join_only}\n")).unwrap();
+        let start = || {
+            let mut command = up_command(&data, &["--pods=1", "--config", file.to_str().unwrap()]);
+            command.env("KASSA_CLUSTER_JOIN_ONLY", join_only);
+            Up::start_with(command, &data)
+        };
+        let first = start();
+        assert_eq!(first.process.lines_with("with a new, empty shop: 1 pod"), 1);
+        assert!(first.read("pod-0/kassa.toml").contains("join_only = true"));
+        first.stop();
+
+        let shop = start();
+        assert_eq!(shop.process.lines_with("new, empty shop"), 0);
+        let pod = shop.pod_pid(0).unwrap();
+        kill(pod, Signal::STOP);
+        unmount(&data, 0..1);
+        kill(pod, Signal::KILL);
+        wait_for_reason(shop.port, "mount its disks");
+    }
 }
 
 #[test]

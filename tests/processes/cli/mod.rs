@@ -5,6 +5,7 @@ mod books;
 mod compare;
 mod fixture;
 mod hosts;
+mod init;
 mod injection;
 mod kept_shop;
 mod missing_disks;

@@ -1,6 +1,6 @@
 //! Requests for a cluster of `kassa up` reach no other program of the machine, and no other cluster.
 
-use super::kept_shop::{give_credit, up, up_command};
+use super::kept_shop::{balance, give_credit, up, up_command};
 use kassa_testkit::{
     Process, Up, ask, eventually, find_program, good, heavy_turn, kassa, kill, ports_of_up, read, run,
     scratch,
@@ -84,6 +84,20 @@ fn up_refuses_a_taken_port_of_a_pod_that_was_added() {
     );
     drop(other);
     up(&data, &[]).stop();
+}
+
+#[test]
+fn up_starts_after_a_growth_onto_a_taken_port_was_undone() {
+    let (_turn, dir) = (heavy_turn(), scratch());
+    let data = dir.path().join("data");
+    let _other = listen(ports_of_up() + 3).unwrap();
+    let shop = up(&data, &[]);
+    give_credit(shop.port, "anna");
+    shop.operate(&["scale", "4"]);
+    shop.process.wait_line("pod 3 ended");
+    shop.operate(&["scale", "3", "--wait"]);
+    shop.stop();
+    assert_eq!(balance(up(&data, &[]).port, "anna"), "100");
 }
 
 #[test]

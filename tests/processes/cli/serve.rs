@@ -26,6 +26,7 @@ fn serve(data: &Path, pod: usize, http: u16, fabric: &[u16]) -> Command {
         .args(["--data", &data.display().to_string()])
         .args(["--set", &format!("cluster.replicas={replicas}")])
         .args(["--set", "stock.write_quorum=all"])
+        .args(["--set", "cluster.join_only=false"])
         .args(["--with-parent", &std::process::id().to_string()]);
     command
 }

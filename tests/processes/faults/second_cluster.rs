@@ -203,7 +203,7 @@ fn founders_that_only_join_wait_for_the_older_cluster() {
     let plan = lose_the_founders(dir.path());
     let settings = ["cluster.join_only=true", "cluster.replace_lost_after_s=1"];
     let founders: Vec<Process> = (0..3).map(|pod| start(&plan, pod, &settings)).collect();
-    founders.iter().for_each(|pod| pod.wait_line("`cluster.join_only` forbids a new one"));
+    founders.iter().for_each(|pod| pod.wait_line("mount its disks"));
     let _older = [3, 4].map(|pod| start(&plan, pod, &settings));
     founders.iter().for_each(Process::wait_ready);
     eventually("a founder has the older cluster's data", || answer(&plan, 0, "GET") == Some(200));

@@ -16,6 +16,8 @@ pub struct Plan {
     pub peers: String,
     /// Further arguments of each pod.
     pub more: Vec<String>,
+    /// Whether empty founders form a cluster by themselves. Otherwise they have the default, and wait for `kassa init`.
+    pub forms: bool,
 }
 
 impl Plan {
@@ -24,7 +26,7 @@ impl Plan {
         let first_port = ports();
         let peers: Vec<String> =
             (0..pods).map(|pod| format!("{pod}=127.0.0.1:{}", first_port + pods + pod)).collect();
-        Self { dir: dir.to_owned(), first_port, pods, peers: peers.join(","), more }
+        Self { dir: dir.to_owned(), first_port, pods, peers: peers.join(","), more, forms: true }
     }
 
     pub fn data(&self, pod: u16) -> PathBuf {
@@ -58,6 +60,7 @@ impl Plan {
             // Tests stop pods while others are down, and do not want to wait for that.
             .args(["--set", "stop_hold_s=0"])
             .args(["--with-parent", &std::process::id().to_string()])
+            .args(self.forms.then_some("--set=cluster.join_only=false"))
             .args(&self.more);
         command
     }

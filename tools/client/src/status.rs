@@ -47,6 +47,15 @@ async fn within(target: &Target, wait: Duration) -> Result<Status, NoStatus> {
     }
 }
 
+/// Asks a pod whether it is ready to sell.
+///
+/// # Errors
+/// With [`NoStatus::Other`] and the pod's reason, if it is not.
+pub async fn readiness(target: &Target) -> Result<(), NoStatus> {
+    let answer = target.get("/readyz", WAIT).await.map_err(NoStatus::Silent)?;
+    if answer.status == 200 { Ok(()) } else { Err(NoStatus::Other(answer.detail())) }
+}
+
 /// Fetches the cluster's plan: which pods should be in the cluster, and which still hold shards.
 ///
 /// The plan comes from the leader of the cluster group, since other pods may be behind. Even that plan may be outdated, if the

@@ -127,9 +127,9 @@ pub struct Config {
     /// intact. Leave enough time to notice a pod that was started with the wrong directory. 0 means never
     #[arg(long = "cluster.replace_lost_after_s", default_value = "0", value_parser = seconds(0..=86_400))]
     pub replace_lost_after: Duration,
-    /// With an empty disk, this pod waits for the existing cluster, and never forms a new one. Set it on every pod once the
-    /// cluster has formed
-    #[arg(long = "cluster.join_only", default_value = "false", action = ArgAction::Set, value_parser = boolean)]
+    /// With an empty disk, this pod waits for its cluster, or for `kassa init`. false is for tests: missing disks then give an
+    /// empty shop
+    #[arg(long = "cluster.join_only", default_value = "true", action = ArgAction::Set, value_parser = boolean)]
     pub join_only: bool,
     /// The id of this pod's cluster, to let it serve again after it has met an older cluster. The pod's log names the id
     #[arg(long = "cluster.confirm", value_parser = cluster_id)]

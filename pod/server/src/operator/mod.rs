@@ -14,12 +14,14 @@
 //! - `lookup` shows one order, user or item.
 //! - `ledger` serves the console and the commands that read the books.
 //! - [`builds`] says which builds the pods run, and [`upgrade`] raises the cluster level.
+//! - [`init`] lets a new cluster form.
 
 pub mod builds;
 mod cluster;
 pub mod console;
 pub mod findings;
 mod guard;
+pub mod init;
 mod ledger;
 mod lookup;
 mod metrics;
@@ -46,6 +48,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
+use tokio::sync::mpsc;
 use vitals::Vitals;
 
 /// The connection limit of the operators' port, which is enough for monitoring and a few people. On further connections, only
@@ -64,6 +67,8 @@ pub struct Setup {
     /// The URL of the OpenTelemetry collector that receives traces, if any.
     pub collector: Option<hyper::Uri>,
     pub slow_disk: SlowDisk,
+    /// Takes the calls of `kassa init`.
+    pub init: mpsc::Sender<init::Call>,
 }
 
 /// Starts a thread that serves operators on `listener` for as long as the process lives. The thread also answers other pods that
@@ -85,7 +90,11 @@ pub fn start(listener: Option<TcpListener>, sources: Sources, setup: Setup) -> i
         tokio::spawn(cluster.clone().run(setup.collector));
         if let Some(listener) = listener {
             let listener = tokio::net::TcpListener::from_std(listener)?;
-            kassa_api::port::spawn(listener, guard.around(routes::operators(cluster)), CONNECTIONS_MAX);
+            kassa_api::port::spawn(
+                listener,
+                guard.around(routes::operators(cluster, setup.init)),
+                CONNECTIONS_MAX,
+            );
         }
         std::future::pending::<io::Result<()>>().await
     };

@@ -5,7 +5,7 @@ use super::console;
 use super::lookup::{self, All};
 use super::metrics::{self, Sources};
 use super::report::Report;
-use super::{sizes, upgrade};
+use super::{init, sizes, upgrade};
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
@@ -24,6 +24,7 @@ use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::sync::mpsc;
 use tracing::info;
 
 /// The event loop publishes its metrics several times a second. After this long without any, the loop counts as hung.
@@ -31,11 +32,12 @@ const SILENCE_MAX: Duration = Duration::from_millis(1_500);
 const SURVEY_WAIT: Duration = Duration::from_secs(2);
 const SURVEY_POLL: Duration = Duration::from_millis(50);
 
-pub fn operators(cluster: Arc<Cluster>) -> Router {
+pub fn operators(cluster: Arc<Cluster>, init: mpsc::Sender<init::Call>) -> Router {
     let sources = cluster.sources.clone();
     let (handle, statefulset) = (sources.handle.clone(), sources.statefulset.clone());
     health::routes(handle.clone())
         .route("/status", get(async |State(handle): State<Handle>| status(&handle)))
+        .route("/init", post(async move || initialize(&init).await))
         .route("/replace/{pod}", post(replace))
         .route("/scale/{pods}", post(async move |State(handle), Path(pods), modules| scale(handle, pods, modules, statefulset).await))
         .route("/metrics", get(async move || metrics(sources.clone()).await))
@@ -107,6 +109,13 @@ async fn drain(all: &Cluster, pod: String, drained: bool) -> Result<Response, Pr
     Ok(Json(json!({"pod": pod, "drained": drained})).into_response())
 }
 
+async fn initialize(pod: &mpsc::Sender<init::Call>) -> Result<Response, Problem> {
+    let answer = init::call(pod).await;
+    let formed = answer.as_ref().is_ok_and(|it| it.formed);
+    info!(formed, answered = code_of(&answer), "an operator asked for a new cluster");
+    answer.map(|it| Json(it).into_response())
+}
+
 /// Raises the cluster level, after which no pod can go back to an older build.
 async fn raise_level(State(all): All, Path(level): Path<String>) -> Result<Response, Problem> {
     let no_level = |_| Problem::new(Code::NotUpgraded, "a cluster level is a whole number, such as 2");
@@ -138,9 +147,12 @@ fn status(handle: &Handle) -> Result<Response, Problem> {
 
 /// The event loop's latest metrics. Fails if the loop has not started, or hangs.
 fn figures(handle: &Handle) -> Result<Arc<PodMetrics>, Problem> {
-    let unavailable = |why| Err(Problem::new(Code::Unavailable, why));
+    let unavailable = |why: &str| Err(Problem::new(Code::Unavailable, why.to_owned()));
     match handle.board().newest() {
-        None => unavailable("this pod is not running yet: /readyz says what it waits for"),
+        None => unavailable(&format!(
+            "this pod is not running yet: {}",
+            handle.ready().err().unwrap_or_default().join("; ")
+        )),
         Some((published, _)) if published.elapsed() > SILENCE_MAX => {
             unavailable("this pod's event loop hangs: its disk may not answer")
         }

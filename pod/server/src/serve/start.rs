@@ -2,27 +2,27 @@
 //!
 //! The order ensures that a pod never votes with data that may be incomplete:
 //! 1. Lock the directory, read or create the pod's identity, and open the stores.
-//! 2. Form the cluster, if this is the first start.
+//! 2. Form or join the cluster, if this is the first start.
 //! 3. Replay the log.
 //! 4. Hold a roll call: ask the other pods whether this disk has lost writes that they know of.
 //! 5. Start the links and the event loop.
 
 use super::advice;
 use super::directory::OpenDirectory;
+use super::formation::Formation;
 use super::memory::Limits;
 use super::terms;
 use crate::config::Config;
+use crate::operator::init::{Answer, Calls};
 use anyhow::Context;
 use crossbeam_channel::Receiver;
 use kassa_contract::level::Level;
 use kassa_fabric::Network;
-use kassa_fabric::formation::Forming;
 use kassa_fabric::formed::Formed;
 use kassa_fabric::hello::{Hello, Refusal};
 use kassa_fabric::identity::{self, Identity};
 use kassa_fabric::meeting::meet;
 use kassa_fabric::roll_call::{Heard, RollCall};
-use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
 use kassa_runtime::Handle;
@@ -52,8 +52,8 @@ pub struct Start {
 
 impl Start {
     /// Opens the directory, forms the cluster if needed, replays the log, checks with the other pods that the disk has lost no
-    /// writes, and starts the event loop. Returns the event loop's thread.
-    pub async fn run(self) -> anyhow::Result<JoinHandle<()>> {
+    /// writes, and starts the event loop. Returns the event loop's thread. `inits` are the calls of `kassa init`.
+    pub async fn run(self, mut inits: Calls) -> anyhow::Result<JoinHandle<()>> {
         let config = self.config.clone();
         let mut pod = tokio::task::spawn_blocking(move || OpenDirectory::open(&config))
             .await
@@ -76,8 +76,13 @@ impl Start {
         );
         let formed = match hello.formed.clone() {
             Some(formed) => formed,
-            None => self.form(&hello, &mut pod.identity).await?,
+            None => self.form(&hello, &mut pod.identity, &mut inits).await?,
         };
+        tokio::spawn(async move {
+            while let Some(call) = inits.recv().await {
+                drop(call.send(Answer::Exists));
+            }
+        });
         if config.confirm == Some(formed.cluster) {
             self.record(Probation::Confirmed)?;
         } else if let Some(other) = config.confirm {
@@ -130,22 +135,27 @@ impl Start {
         recovered.start(handle, inbox, links, directory).context("the event loop cannot be started")
     }
 
-    /// Forms the cluster at this pod's first start. Waits until the pods know the ids of each other's disks, and saves the ids in
-    /// this pod's identity file. The ids later reveal a pod that returns with a different disk.
-    async fn form(&self, hello: &Hello, identity: &mut Identity) -> anyhow::Result<Formed> {
-        let config = &self.config;
-        let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config))
-            .sparing(config.further_peers.keys().copied().collect_tree())
-            .after_asking(self.network.peers.keys().copied().filter(|_| config.zone.is_some()));
-        let forming = if config.join_only { forming.only_joining() } else { forming };
-        let formed = meet(&self.fabric, forming, self.network.clone(), report(&self.handle)).await;
-        if formed.times_replaced(config.pod) == 0 {
+    /// Forms or joins the cluster at this pod's first start. Waits until the pods know the ids of each other's disks, and saves the
+    /// ids in this pod's identity file. The ids later reveal a pod that returns with a different disk.
+    async fn form(
+        &self,
+        hello: &Hello,
+        identity: &mut Identity,
+        calls: &mut Calls,
+    ) -> anyhow::Result<Formed> {
+        let Self { config, fabric, network, handle, .. } = self;
+        let (formed, call) = Formation { config, hello, fabric, network, handle }.run(calls).await;
+        let is_new = formed.times_replaced(config.pod) == 0;
+        if is_new {
             self.record(Probation::Since(wall().0 / 1_000))?;
         }
         identity.formed = Some(formed.clone());
         identity.persist(&config.data).map_err(|error| advice::of_identity(config, error))?;
         failpoint::hit("start.formed");
         info!(cluster = %formed.cluster, "{}", formed.news(config.pod));
+        if let Some(call) = call {
+            drop(call.send(if is_new { Answer::Formed } else { Answer::Exists }));
+        }
         Ok(formed)
     }
 
@@ -175,7 +185,7 @@ impl Start {
 }
 
 /// Returns a callback that makes `/readyz` show what the starting pod is waiting for.
-fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
+pub(super) fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
     let handle = handle.clone();
     move |waits_for| handle.readiness().publish(vec![waits_for])
 }
@@ -213,6 +223,6 @@ pub fn node_config(
 
 /// How long a pod that has lost its disk, and returned with an empty one, waits before the other pods refill it automatically.
 /// `None` means that only `kassa replace` starts the refill.
-fn replace_lost_after(config: &Config) -> Option<Duration> {
+pub(super) fn replace_lost_after(config: &Config) -> Option<Duration> {
     Some(config.replace_lost_after).filter(|wait| !wait.is_zero())
 }

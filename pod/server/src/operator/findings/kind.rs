@@ -34,7 +34,7 @@ macro_rules! kinds {
 
 kinds! {
     NoCluster: "Nothing is known of the cluster. Nobody may be able to buy.",
-        "Start the pods, or read the end of their logs.";
+        "Do what a waiting pod says. Start the pods that are down, or read the end of their logs.";
     Minority: "Either the others are down, and sales stand still. Or the pod that was asked is cut off or hangs, and cannot see them.",
         "Ask another pod before you believe the other findings. Start the pods that are down.";
     NoLeader: "These shards lack a majority of their replicas, or are electing a leader just now.",
@@ -92,7 +92,7 @@ kinds! {
     PodLate: "Its messages reach other pods, so it is not down. It is overloaded, or has paused just now.",
         "Ask again. If it stays, check the processor and the disk of its machine.";
     OtherCluster = -2: "Two clusters share these addresses. A customer who reaches the other one sees other orders and other stock.",
-        "Find out with `kassa export orders` which cluster has the shop's orders. Move the other pods' data away, and start them with `cluster.join_only = true`.";
+        "Find out with `kassa export orders` which cluster has the shop's orders. Move the other pods' data away, and start them again without `cluster.join_only = false`.";
     NoQuorum = -1: "Waiting and `kassa replace` do not help: too many members of these shards have lost their disks.",
         "If a disk was merely not mounted, give it back to its pod. Otherwise restore a backup, or see `kassa recover --help`.";
 }

@@ -156,7 +156,8 @@ fn up_keeps_whatever_appears_in_the_directory_of_a_pod_that_is_not_needed() {
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, content).unwrap();
     }
-    for (pod, ..) in &cases {
+    // A log is no data, so the user is not told of it.
+    for (pod, ..) in &cases[1..] {
         shop.process.wait_line(&format!("pod-{pod} is kept: the cluster does not need pod {pod}"));
     }
     shop.stop();

@@ -54,7 +54,7 @@ fn the_file_of_a_pod_has_the_shared_settings() {
     let written = up.read("pod-0/kassa.toml");
     let names: Vec<String> = keys(&written).into_iter().map(|(key, _)| key).collect();
     expect_test::expect![
-        "cluster.leaders cluster.pods cluster.shards data fabric http operator peers pod stop_hold_s"
+        "cluster.join_only cluster.leaders cluster.pods cluster.shards data fabric http operator peers pod stop_hold_s"
     ]
     .assert_eq(&names.join(" "));
     assert_eq!(value(&written, "stop_hold_s"), Some(7.into()));

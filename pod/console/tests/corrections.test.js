@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
-import { act, confirm, hasNoWarning, loaded, loseAnswers, open, page, prepare, recorded, review, sell, useOffice, v1, warns, WRITES } from "./office.js";
+import { act, confirm, loaded, loseAnswers, open, page, prepare, recorded, review, sell, useOffice, v1, warns, WRITES } from "./office.js";
 import { looksRight, press, shows } from "./shop.js";
 
 useOffice(["load", "shop"]);
@@ -50,7 +50,7 @@ test("a refund that the provider failed to pay is voided, and refunded once more
   await offers(["Void refund"]);
   await looksRight(page, "office-corrected");
   await prepare("Void refund", { Reason: "a mistake" }, "?");
-  await hasNoWarning();
+  assert.doesNotMatch(await page.locator("dialog").textContent(), /provider/);
   await press(page, "Confirm");
   await shows(page, "dialog .bad", "Nothing was recorded. The customer's wallet has too little money");
 });
@@ -77,7 +77,7 @@ test("a chargeback is recorded with nothing for the shop to pay, and later refun
   await act("Void refund", { Reason: "the dispute is won" }, "Void the refund of €20.00?");
 });
 
-test("a voided chargeback is not offered again, unless its entries are gone", async () => {
+test("a voided chargeback is not offered again, even if its entries are gone", async () => {
   const { order, customer } = await sell("won");
   await v1(`${order}/refunds/dispute`, { amount: "20", settled: true, reason: "fraud" });
   await open(order);
@@ -90,8 +90,8 @@ test("a voided chargeback is not offered again, unless its entries are gone", as
   await page.route(`**/${customer}/entries?*`, (route) => route.fulfill({ json: { data: [], cursor: null, has_more: false, truncated: true } }));
   await open(order);
   await shows(page, "#view .warn.note", "€20.00 may be owed");
-  await prepare("Refund again", {}, "Refund €20.00?");
-  await warns("a chargeback that you won");
+  await offers([]);
+  await act("Refund", { Amount: "20", Tax: "0" }, "Refund €20.00?");
 });
 
 test("after a chargeback without lines, a refund of some units asks for its amount", async () => {
@@ -99,13 +99,11 @@ test("after a chargeback without lines, a refund of some units asks for its amou
   await v1(`${order}/refunds/dispute`, { amount: "30", settled: true, reason: "fraud" });
   await open(order);
   await prepare("Refund", { "Units of lamp": "1" }, "Refund order");
-  await shows(page, "dialog .bad", /already given back €30.00.*Enter the amount/);
+  await shows(page, "dialog form", /Enter the amount.*gone back without lines€30.00/);
   await review({ Amount: "2" });
   await confirm();
   assert.equal((await v1(order)).refunded, "32");
 
-  // The customer keeps nothing, so all that is left is owed.
-  await prepare("Refund", { "Units of lamp": "5", "Units of postage": "1" }, "Refund €43.00?");
   await v1(`${order}/refunds/dispute/void`, { reason: "won" }, "POST");
   await open(order);
   await prepare("Refund", { "Units of lamp": "1" }, "Refund €11.68?");

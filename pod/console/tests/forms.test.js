@@ -139,7 +139,7 @@ test("a count outlasts sales that leave the units on hand, and repeats its body 
   assert.deepEqual(await onHand(item), [10, 7]);
 });
 
-test("an item opens on a location that it uses, where Count and Receive begin, and a transfer names both locations", async () => {
+test("an item opens on a location that it uses, where its forms begin, and a transfer names both locations", async () => {
   await open(await stock("placed"));
   assert.equal(await page.locator("#view [aria-current]").textContent(), "Amsterdam");
   for (const [name, id] of [
@@ -148,14 +148,54 @@ test("an item opens on a location that it uses, where Count and Receive begin, a
   ]) {
     await page.getByRole("link", { name }).click();
     await shows(page, "#view [aria-current]", name);
-    for (const action of ["Count", "Receive"]) {
+    for (const [action, label] of [
+      ["Count", "Location"],
+      ["Receive", "Location"],
+      ["Transfer", "From"],
+    ]) {
       await press(page, action);
-      assert.deepEqual(await valuesOf("Location"), [id]);
+      assert.deepEqual(await valuesOf(label), [id]);
       await press(page, "Close");
     }
   }
-  await act("Transfer", { Units: "3" }, "Transfer 3 units of placed from Amsterdam to Berlin?");
-  await shows(page, "#view tr", /Transferred from Amsterdam to Berlin.*\+313$/);
+  await act("Transfer", { Units: "3" }, "Transfer 3 units of placed from Berlin to Amsterdam?");
+  await shows(page, "#view tr", /Transferred from Berlin to Amsterdam.*−37$/);
+});
+
+test("an item's open orders name their locations", async () => {
+  const item = await stock("spread");
+  const line = (location, quantity) => ({ sku: "spread", quantity, location });
+  const lines = [line("Berlin", 1), line("Amsterdam", 2), line("Berlin", 3)];
+  await v1("customers/buyer/orders/spread", { currency: "EUR", lines, payment: "external", ship: true });
+  await open(item);
+  assert.deepEqual(await page.locator(".thirds td:last-child p").allTextContents(), ["2 at Amsterdam", "4 at Berlin"]);
+  await looksRight(page, "office-locations");
+});
+
+test("a location's tab keeps the user's place on the page", async () => {
+  await page.setViewportSize({ width: 1280, height: 400 });
+  await open(await stock("scrolled"));
+  const tab = page.getByRole("link", { name: "Berlin" });
+  await tab.scrollIntoViewIfNeeded();
+  const before = await page.evaluate(() => scrollY);
+  assert.ok(before > 0);
+  await tab.click();
+  await shows(page, "#view [aria-current]", "Berlin");
+  await loaded();
+  assert.deepEqual(await page.evaluate(() => [scrollY, document.activeElement.textContent]), [before, "Berlin"]);
+});
+
+test("a damaged link is explained in the staff's words", async () => {
+  const damaged = ["orders/cut", "slips/cut", "items/%E0%A4", "items/%01", "customers/..", "orders?cursor=cut"];
+  for (const [path, text] of [
+    ...[...damaged, "items?cursor=cut", "?below=1.5"].map((path) => [path, /This link is damaged/]),
+    [`orders/${"A".repeat(32)}`, /no such order. Check the link/],
+    ["customers/nobody", /no such customer. Check the link/],
+  ]) {
+    await open(path);
+    assert.match(await page.locator("#view").textContent(), text, path);
+    assert.equal(await page.getByRole("button", { name: "Try again" }).count(), 0, path);
+  }
 });
 
 test("a price in a named currency is removed, and so is the last", async () => {
@@ -184,7 +224,7 @@ test("postage is suggested only while all units are cancelled, unless the user h
   await v1(`${order}/refunds/goodwill`, { amount: "1", reason: "late" });
   await confirmInVain("Refunded: €1.00");
   assert.equal(await postageFor("1"), "0");
-  await review({});
+  await review({ Amount: "11.68" });
   await shows(page, "#dialog-title", "Cancel 1 unit and refund €11.68?");
   await confirm();
 
@@ -193,11 +233,16 @@ test("postage is suggested only while all units are cancelled, unless the user h
   assert.deepEqual([await postageFor("1"), await postageFor("5")], ["0", "0"]);
 });
 
-test("without a currency, units are refunded with their share of the discounted total", async () => {
+test("without a currency, the form shows the units' share of the discounted total", async () => {
   const lines = [{ sku: "share", quantity: 3, unit_price: "10" }];
   const { order } = await sell("share", { currency: null, lines, discount: "20", ship: false });
   await open(order);
-  for (const amount of ["3.33", "3.33", "3.34"]) await act("Refund", { Units: "1" }, `Refund ${amount}?`);
+  for (const Amount of ["3.33", "3.33", "3.34"]) {
+    await prepare("Refund", { Units: "1" }, "Refund order");
+    await shows(page, "dialog form", new RegExp(`Enter the amount.*Value of the chosen units${Amount}`));
+    await review({ Amount });
+    await confirm();
+  }
   assert.equal((await v1(order)).refunded, "10");
 });
 

@@ -93,11 +93,15 @@ test("an action says how its item or wallet differs from the page", async () => 
   await warns(/now off sale.*from €10.00 to €12.00.*from \$11.00 to none.*from 20 to 25 on hand/);
   await v1(`${item}/adjustments/late`, { delta: 5, reason: "delivery" });
   await confirm();
-  await shows(page, "#notice", "the balance is 35, not 30");
+  await shows(page, "#notice", "the location has 35 units on hand, not 30");
   await open(customer);
   await v1(`${customer}/adjustments/colleague`, { delta: "5", currency: "EUR", reason: "goodwill" });
   await press(page, "Adjust wallet");
   await warns("The balance went from €0.00 to €5.00.");
+  await review({ Amount: "1005", Reason: "gift" });
+  await v1(`${customer}/adjustments/late`, { delta: "-2.5", currency: "EUR", reason: "fee" });
+  await confirm();
+  await shows(page, "#notice", "the balance is €1,007.50, not €1,010.00");
 });
 
 test("a full refund by amount cancels the parcel, or else Ship warns", async () => {
@@ -177,11 +181,11 @@ test("the office warns of a refunded gift card, an earlier reduction, and the re
   const { order } = await sell("rules", { lines, discount: "0" });
   await v1(`${order}/refunds/scratch`, { amount: "3", reason: "a scratch" });
   await open(order);
-  await prepare("Cancel", { "Units of gift": "1", "Units of rules": "1" }, "refund €60.00?");
+  await prepare("Cancel", { "Units of gift": "1", "Units of rules": "1", Amount: "60" }, "refund €60.00?");
   await warns("This also refunds 1 × gift card.");
-  await warns("€3.00 was refunded earlier as an amount");
   await looksRight(page, "office-warnings");
   await press(page, "Back");
+  await shows(page, "dialog .facts", "Already gone back without lines€3.00");
   await review({ "Units of gift": "0", Amount: "7" });
   await shows(page, "#dialog-title", "refund €7.00?");
   await hasNoWarning();

@@ -28,15 +28,16 @@ async function v1(path, body) {
 
 const clusterLevel = async () => (await (await fetch(`http://127.0.0.1:${PORT + 100}/status`)).json()).level;
 
-/** Returns the amount and the tax that the confirmation has shown. */
-async function enter(order, { lines, amount = "", tax = "", unshipped }) {
+/** Types `ifNeeded` if the refund has no default amount. Returns the amount and the tax that the confirmation has shown. */
+async function enter(order, { lines, amount = "", tax = "", unshipped }, ifNeeded) {
   await press(page, unshipped ? "Cancel" : "Refund");
   if (lines) await press(page, "None");
   for (const { line, quantity } of lines ?? []) {
     const row = order.lines.slice(0, line).filter((it) => it.refunded < it.quantity).length;
     await page.locator(".picker input").nth(row).fill(String(quantity));
   }
-  await page.getByLabel(/^Amount/).fill(amount);
+  const isNeeded = (await page.getByLabel(/^Amount/).getAttribute("placeholder")).startsWith("Needed");
+  await page.getByLabel(/^Amount/).fill(amount || (isNeeded ? ifNeeded : ""));
   await page.getByLabel(/^Tax/).fill(tax);
   if (await page.getByRole("button", { name: "The whole order" }).isVisible()) await press(page, "The whole order");
   await press(page, "Review");
@@ -76,7 +77,7 @@ for (const level of [3, 4]) {
       await page.goto(`${POD}/office#/orders/${order.ref}`);
       await shows(page, "h1", `Order ${order.id}`);
       for (const { request, amount, tax_at_level_4: tax } of refunds) {
-        assert.deepEqual((await enter(order, request)).map(Number), [amount, tax].map(Number), name);
+        assert.deepEqual((await enter(order, request, amount)).map(Number), [amount, tax].map(Number), name);
         order = await v1(`orders/${order.ref}`);
         assert.deepEqual([order.refunds.at(-1).amount, order.refunds.at(-1).tax], [amount, tax], name);
       }

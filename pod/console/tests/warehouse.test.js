@@ -43,6 +43,31 @@ test("parcels are listed oldest first, and Ship leads on to the next, and to a s
   await shows(page, ".empty", "Nothing to pack");
 });
 
+test("Next parcel does not return to skipped parcels of the same millisecond", async () => {
+  await v1("items/twin", { prices: { EUR: "1" } });
+  await v1("items/twin/adjustments/first", { delta: 999, reason: "new" });
+  const terms = { customer: "guest", currency: "EUR", lines: [{ sku: "twin", quantity: 1 }], payment: "external", ship: true };
+  const ship = ({ ref }) => v1(`orders/${ref}/shipments/all`, {});
+  let twins = [];
+  // Most orders of one request share their time.
+  for (let batch = 0; twins.length < 4; batch++) {
+    await Promise.all(twins.map(ship));
+    await v1("orders", { orders: Array.from({ length: 12 }, (_, n) => ({ ...terms, id: `twin-${batch}-${n}` })) }, "POST");
+    const { data } = await v1("orders?fulfilment=open&order=oldest");
+    twins = data.filter(({ created_at }) => created_at === data[6].created_at).slice(0, 4);
+    await Promise.all(data.filter((order) => !twins.includes(order)).map(ship));
+  }
+  await open(`orders/${twins[1].ref}`);
+  for (const index of [1, 2, 3, 0]) {
+    await loaded();
+    assert.equal(await page.locator("h1").textContent(), `Order ${twins[index].id}`);
+    await act("Ship", {}, "Ship 1 unit?");
+    await link("Next parcel").click();
+    await link("Next parcel").waitFor({ state: "detached" });
+  }
+  await shows(page, ".empty", "Nothing to pack");
+});
+
 test("two packers with different shares never get the same parcel, and leave none", async () => {
   const all = Array.from({ length: 8 }, (_, n) => `shared-${n}`);
   await v1("items/shared", { prices: { EUR: "1" } });
@@ -138,7 +163,10 @@ test("items are listed by SKU, and an item lists its open orders", async () => {
   await page.locator("#view td a").click();
   await shows(page, "h1", "Plum jam (jar-10)");
   await loaded();
-  assert.deepEqual(await texts(".thirds :is(h2, td:first-child, td:last-child)"), ["Parcels to pack", "jar-10", "4", "Open holds", "unpaid", "3"]);
+  assert.deepEqual(await texts(".thirds :is(h2, td:first-child, td:last-child)"), ["Parcels to pack", "jar-10", "4 at Main stock", "Open holds", "unpaid", "3 at Main stock"]);
+  await page.goBack();
+  await shows(page, "h1", "Items");
+  assert.deepEqual([await page.getByLabel("Name or SKU").inputValue(), await texts("td a")], ["JAM plum", ["Plum jam"]]);
 });
 
 test("a packer sees only the actions of the warehouse, and may take them", async () => {

@@ -4,6 +4,17 @@
 export const ROOT = `${location.origin}${location.pathname.replace(/[^/]*\/?$/, "")}`;
 export const BASE = `${ROOT}v1/`;
 
+/** The view's address has lost or gained characters, as in an email. */
+export class DamagedLink extends Error {}
+
+export function decodeId(encoded: string) {
+  try {
+    const id = decodeURIComponent(encoded);
+    if (id !== "." && id !== "..") return id;
+  } catch {}
+  throw new DamagedLink();
+}
+
 export const orderPath = (ref: string) => `orders/${encodeURIComponent(ref)}`;
 export const slipPath = (ref: string) => `slips/${encodeURIComponent(ref)}`;
 export const nextParcelPath = (ref: string) => `parcel-after/${encodeURIComponent(ref)}`;

@@ -1,7 +1,7 @@
 // The office's client of /v1. The token leaves the browser only in the Authorization header.
 
 import { isRefused, Kassa, OutcomeUnknown, Refused, Unavailable } from "kassa-client";
-import { ROOT } from "./addresses";
+import { DamagedLink, ROOT } from "./addresses";
 import { wordRefusal } from "./refusals";
 import { currentToken, untilSignOut } from "./token";
 
@@ -25,8 +25,13 @@ export const kassa = (beforeAttempt?: () => Promise<void>) =>
 
 export const isAboutToken = (error: unknown): boolean => isRefused(error, "unauthorized", "forbidden");
 
+/** Whether the view's address is to blame, so that trying again is of no use. */
+export const isAboutLink = (error: unknown): boolean =>
+  error instanceof DamagedLink || isRefused(error, "bad_id", "bad_query", "bad_cursor", "cursor_expired", "uri_too_long");
+
 /** Words an error for a shop's staff. */
 export function explain(error: Error): string {
+  if (isAboutLink(error)) return "This link is damaged or out of date. Use the search or the lists above.";
   if (error instanceof Refused) return wordRefusal(error);
   if (!(error instanceof Unavailable || error instanceof OutcomeUnknown)) return error.message;
   if (error.cause instanceof Refused) return explain(error.cause);

@@ -5,6 +5,7 @@ import { type Currency, currencyName } from "../shared/amounts";
 import { plural } from "../shared/wording";
 import { plainText } from "../text";
 import type { Child } from "./widgets";
+import { WrongEntry } from "./wrong-entry";
 
 /** kassa's limit for a reason, a reference or a name. */
 const NOTE_BYTES_MAX = 256;
@@ -22,6 +23,14 @@ export const input = (properties: Partial<HTMLInputElement>): HTMLInputElement =
 export const quantityInput = (least: number) => input({ type: "number", inputMode: "numeric", min: String(least), max: String(Number.MAX_SAFE_INTEGER), required: true });
 
 export const amountInput = (required: boolean, name = "") => input({ inputMode: "decimal", required, name });
+
+export function readEntry<T>({ name, value }: HTMLInputElement, parse: (typed: string) => T): T {
+  try {
+    return parse(value);
+  } catch (error) {
+    throw new WrongEntry(name, (error as Error).message);
+  }
+}
 
 /** How many characters at the end of a note kassa has no room for. */
 export const excessOf = (note: string) => [...note.slice(new TextEncoder().encodeInto(note, new Uint8Array(NOTE_BYTES_MAX)).read)].length;

@@ -5,11 +5,12 @@ import { byId, onSubmit, say } from "../dom";
 import { ZONE } from "../shared/dates";
 import { plainText, textOf } from "../text";
 import { confirmSignOut, forgetActions, resumeWrite } from "./actions/dialog";
-import { explain, isAboutToken } from "./api";
+import { decodeId } from "./addresses";
+import { explain, isAboutLink, isAboutToken } from "./api";
 import { hasRight, isPacker, learnRights } from "./rights";
 import { learnSettings } from "./settings";
 import { currentToken, forgetToken, shareToken, signOutOtherTabs } from "./token";
-import { shareWrites } from "./unanswered";
+import { pendingWrite, shareWrites } from "./unanswered";
 import { customerView } from "./views/customer";
 import { itemView } from "./views/item";
 import { itemsView } from "./views/items";
@@ -21,22 +22,23 @@ import { signInView } from "./views/sign-in";
 import { slipView } from "./views/slip";
 import { todayView } from "./views/today";
 import { address, empty, failure, go, heading, loading, refresh } from "./widgets";
-import { pendingWrite } from "./writes";
 
 const view = byId("view");
 const query = byId<HTMLInputElement>("query");
+/** The address of the view, and the page that it is a variant of. */
+let shown = { hash: "", page: "" };
 
 /** Gives the content of a view, or the address to which the view leads on. */
 async function load(section: string, encodedId: string, parameters: URLSearchParams): Promise<Node[] | string> {
   await Promise.all([learnRights(), learnSettings()]);
-  const [id, text] = [decodeURIComponent(encodedId), parameters.get("q")];
+  const [id, text] = [decodeId(encodedId), parameters.get("q")];
   if (section === "") return isPacker() && !parameters.size ? address("orders", { show: "pack" }) : todayView(parameters);
   if (section === "orders" && id) return orderView(id);
   if (section === "orders") return text ? searchView(text) : ordersView(parameters);
   if (section === "slips" && id) return slipView(id, parameters.get("shipment"));
   if (section === "parcel-after" && id) return nextParcelAddress(id);
   if (section === "items" && id) return itemView(id, parameters.get("location"));
-  if (section === "items") return itemsView(parameters.get("cursor"));
+  if (section === "items") return itemsView(parameters);
   if (section === "customers" && id) return customerView(id);
   return [heading("Not found"), empty("The office has no page with this address.")];
 }
@@ -47,7 +49,7 @@ function errorView(error: Error): Node[] {
     endSession();
     return page;
   }
-  if (error instanceof Refused && error.code.endsWith("_not_found")) return [heading("Not found"), empty(explain(error))];
+  if (isAboutLink(error) || (error instanceof Refused && error.code.endsWith("_not_found"))) return [heading("Not found"), empty(explain(error))];
   return [heading("This page could not be loaded"), failure(error, refresh)];
 }
 
@@ -58,6 +60,11 @@ async function render() {
     tab.ariaCurrent = tab.hash.split("?")[0] === `#/${section}` ? "page" : null;
   }
   query.value = parameters.get("q") ?? "";
+  // A tab, such as a location's, shows a variant of the same page. The page keeps its height, and so the user's place in it.
+  const page = [section, id, parameters.get("q"), parameters.get("cursor")].join("/");
+  const isVariant = page === shown.page && location.hash !== shown.hash;
+  shown = { hash: location.hash, page };
+  view.style.minHeight = isVariant ? `${view.offsetHeight}px` : "";
   const placeholder = loading();
   view.replaceChildren(placeholder);
   document.title = "kassa office";
@@ -73,7 +80,8 @@ async function render() {
   byId("view-only").hidden = hasRight("shop") || !Array.isArray(content);
   const title = view.querySelector("h1")!;
   document.title = plainText(`${textOf(title)} · kassa office`);
-  if (document.activeElement !== query) (byId("notice").querySelector("a") ?? title).focus({ preventScroll: true });
+  const tab = isVariant ? view.querySelector<HTMLElement>(".tabs [aria-current]") : null;
+  if (document.activeElement !== query) (byId("notice").querySelector("a") ?? tab ?? title).focus({ preventScroll: true });
 }
 
 /** Whoever signs in next may be somebody else, who must neither see nor finish this user's change. */
@@ -110,6 +118,6 @@ onSubmit("search", () => {
 byId("sign-out").onclick = signOut;
 say(byId("zone"), `Times are in your time zone, ${ZONE}.`);
 shareToken(render, signOutThisTab);
-shareWrites(pendingWrite);
+shareWrites();
 render();
 resumeWrite();

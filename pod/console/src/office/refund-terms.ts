@@ -2,7 +2,8 @@
 
 import type { Order } from "kassa-client";
 import { exact, min, money } from "../shared/amounts";
-import { amountLeft, hasSeveralTaxRates, leavesUnits, type LineUnits, priceRefund, settledWithoutUnits, taxLeft, unshippedUnits } from "../shared/pricing";
+import { amountLeft, hasSeveralTaxRates, type LineUnits, needsAmount, priceRefund, taxLeft, unitsValue, unshippedUnits } from "../shared/pricing";
+import { WrongEntry } from "./wrong-entry";
 
 /** A refund as the user has entered it. */
 export interface Entered {
@@ -21,8 +22,9 @@ export interface Terms {
   lines: LineUnits[];
   unshipped: boolean;
   amount: bigint;
-  isDefaultAmount: boolean;
-  /** Whether the user has yet to enter the amount, because a chargeback may have paid for these units. */
+  /** What the customer has paid for the `lines`. `null` if the user has chosen no units. */
+  value: bigint | null;
+  /** Whether the user has yet to enter the amount, because what is owed for these units is not certain. */
   asksForAmount: boolean;
   /** Missing while the user has to name the lines or the tax. */
   tax?: bigint;
@@ -38,18 +40,17 @@ export function refundTerms(order: Order, entered: Entered): Terms {
   const { units, isCancellation = false, taxedLines } = entered;
   const { amount, tax } = priceRefund(order, units, entered.amount);
   const toPack = unshippedUnits(order);
-  const isDefaultAmount = entered.amount === undefined;
-  const asksForAmount = isDefaultAmount && amount > 0n && settledWithoutUnits(order) > 0n && leavesUnits(order, units);
   // One refund cannot both take units back and cancel others.
   const mayCancel = !isCancellation && toPack.length > 0 && amount === amountLeft(order) && !hasStock(order, units);
   const added = mayCancel && entered.cancelsToo ? toPack : [];
   const asksForLines = !hasValue(order, units) && isTaxAmbiguous(order, amount);
+  const lines = [...added, ...units];
   return {
-    lines: [...added, ...units],
+    lines,
     unshipped: isCancellation || added.length > 0,
     amount,
-    isDefaultAmount,
-    asksForAmount,
+    value: units.length ? unitsValue(order, lines) : null,
+    asksForAmount: entered.amount === undefined && lines.length > 0 && needsAmount(order, lines),
     tax: entered.tax ?? (asksForLines ? taxAtRateOf(order, taxedLines, amount) : tax),
     mayCancel,
     asksForLines,
@@ -63,15 +64,12 @@ export function checkTerms(order: Order, terms: Terms): CheckedTerms {
   const taxMax = min(amount, taxLeft(order));
   if (unshipped && !lines.length) throw new Error("Choose at least one unit to cancel.");
   if (!amount && !lines.length) throw new Error("Choose the units that came back, or enter an amount.");
-  if (terms.asksForAmount) {
-    const cause = `The provider has already given back ${show(settledWithoutUnits(order))}, which may have been for these units.`;
-    throw new Error(`${cause} Enter the amount that is still owed for them, which may be 0.`);
-  }
-  if (amount > amountLeft(order)) throw new Error(`Only ${show(amountLeft(order))} is left to refund.`);
+  if (terms.asksForAmount) throw new WrongEntry("amount", "Enter the amount that is still owed for these units, which may be 0.");
+  if (amount > amountLeft(order)) throw new WrongEntry("amount", `Only ${show(amountLeft(order))} is left to refund.`);
   if (tax === undefined) {
-    throw new Error("This order has several tax rates. Choose the lines that the amount is for, or enter its tax.");
+    throw new WrongEntry("tax", "This order has several tax rates. Choose the lines that the amount is for, or enter its tax.");
   }
-  if (tax > taxMax) throw new Error(`This refund can include at most ${show(taxMax)} of tax.`);
+  if (tax > taxMax) throw new WrongEntry("tax", `This refund can include at most ${show(taxMax)} of tax.`);
   return { ...terms, tax };
 }
 

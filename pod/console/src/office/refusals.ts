@@ -29,6 +29,7 @@ const TEXTS: Record<string, string> = {
   order_expired: HOLD_ENDED,
   order_full:
     "This order has reached kassa's limit of shipments or refunds. You can still ship or cancel all the remaining units at once.",
+  order_not_found: "There is no such order. Check the link, or search for the order's number.",
   order_not_paid: "The order is not paid, so nothing can be shipped or refunded.",
   order_paid: "The customer has paid meanwhile. Use Cancel or Refund on the paid order.",
   order_released: HOLD_ENDED,
@@ -41,6 +42,7 @@ const TEXTS: Record<string, string> = {
   too_many_currencies: "The wallet has as many currencies as kassa allows. Choose one of those, or refund to the card.",
   unauthorized: "This token is unknown or revoked, or a proxy has dropped it. Ask the person who runs kassa for help.",
   upgrade_needed: "This needs an upgrade of the cluster. Ask the person who runs kassa.",
+  user_not_found: "There is no such customer. Check the link, or search for the customer's id.",
   version_mismatch: OUTDATED,
 };
 

@@ -4,7 +4,7 @@ import type { List as Source, Page } from "kassa-client";
 import { queryString } from "kassa-client/transport";
 import { make } from "../dom";
 import { present } from "../shared/wording";
-import { explain, isAboutToken, PAGING } from "./api";
+import { explain, isAboutLink, isAboutToken, PAGING } from "./api";
 
 export type Child = Node | string;
 export type Tone = "" | "good" | "busy" | "warn" | "bad";
@@ -86,6 +86,7 @@ export function table<T>(columns: Column<T>[], rows: T[]) {
 export const focusRow = (box: HTMLElement, index: number) => Object.assign(box.querySelector("tbody")?.rows[index] ?? box, { tabIndex: -1 }).focus();
 
 export function failure(error: Error, tryAgain: () => void) {
+  if (isAboutLink(error)) return errorNote(explain(error));
   return errorNote(explain(error), " ", isAboutToken(error) ? button("Sign in again", signOut) : button("Try again", tryAgain));
 }
 

@@ -1,71 +1,23 @@
-// Gives a confirmed write one effect. The write is stored with its id before the first attempt, and stays stored until kassa has
-// carried it out or refused it, or the user discards it or signs out. So every attempt, also one after a reload, has the same id.
+// Gives a confirmed write one effect. Every attempt sends the stored write, so it has the same id, also after a reload.
 
-import type { Entry, Item, ItemSettings, NewRefund, NewShipment, NewVoid, Order, StockAdjustment, Tracking, WalletAdjustment } from "kassa-client";
+import type { Entry, Item, ItemSettings, Order } from "kassa-client";
 import { isRefused, OutcomeUnknown, Refused } from "kassa-client";
-import { BASE } from "./addresses";
+import { count } from "../dom";
+import { money } from "../shared/amounts";
+import { plural } from "../shared/wording";
 import { isAboutToken, kassa } from "./api";
 import { OUTDATED } from "./refusals";
 import { untilSignOut } from "./token";
-import { tellOtherTabs } from "./unanswered";
+import { discardWrite, type Pending, pendingWrite, storeWrite, type Write } from "./unanswered";
 
-const PENDING_KEY = `write to ${BASE}`;
 /** For so long a write is repeated without asking the user. */
 const WRITE_FOR_MS = 60_000;
-
-export interface Write {
-  id: string;
-  method: "PUT" | "POST";
-  path: string;
-  body: ItemSettings | NewRefund | NewShipment | NewVoid | StockAdjustment | Tracking | WalletAdjustment;
-  /** The order, item or customer, which every message about the write names. A write that release 0.4.0 stored has none. */
-  subject?: string;
-  /** The question that the user confirms, and its consequences. */
-  question: string;
-  effects: string[];
-  /** The message after success. */
-  done: string;
-  /** A link that follows that message. */
-  onward?: [text: string, path: string];
-  /** After success, a tab that is still at the first address shows the second. */
-  redirect?: [from: string, to: string];
-  /** The units or the money that the confirmation has predicted for the adjusted account. */
-  balance?: string;
-  /** The write is not sent if this order has changed since the user saw it. */
-  ifOrder?: { path: string; version: number };
-  /** The write is a count, which holds while its location has so many units on hand. */
-  ifOnHand?: { path: string; location: string; units: number };
-  /** The write replaces an item's `prices`, provided that they are still these. */
-  ifPrices?: Item["prices"];
-  /** Likewise for the `price` in the unnamed currency, which is `null` if the item has none. */
-  ifPrice?: string | null;
-}
-
-interface Pending extends Write {
-  confirmedAtMs: number;
-  /** Whether an attempt may have reached kassa. */
-  wasSent: boolean;
-}
-
-/** `crypto.randomUUID` is missing on pages that come over plain HTTP. */
-export const newId = () => `office-${Array.from(crypto.getRandomValues(new Uint8Array(12)), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
-
-export const pendingWrite = (): Pending | null => JSON.parse(sessionStorage.getItem(PENDING_KEY) ?? "null");
+/** kassa remembers an idempotency key for ten minutes, and the repeats need time too. */
+const KEY_KNOWN_MS = 8 * 60_000;
+/** A change of one field names the item's version so often. Then it goes without, so that sales cannot keep it out. */
+const RACES_MAX = 3;
 
 export const isRecent = (write: Pending) => Date.now() - write.confirmedAtMs < WRITE_FOR_MS;
-
-const store = (write: Pending) => sessionStorage.setItem(PENDING_KEY, JSON.stringify(write));
-
-export function beginWrite(write: Write) {
-  store({ ...write, confirmedAtMs: Date.now(), wasSent: false });
-  tellOtherTabs({ kind: "begun", write });
-}
-
-export function discardWrite() {
-  const write = pendingWrite();
-  sessionStorage.removeItem(PENDING_KEY);
-  if (write) tellOtherTabs({ kind: "ended", id: write.id });
-}
 
 /** Stops a write that was planned for an earlier state of its order or item. */
 export class Outdated extends Error {
@@ -81,11 +33,18 @@ export class OrderChanged extends Error {
   }
 }
 
+/** Ends a change of an item that kassa would no longer recognize as a repeat. Sent again, it could undo a colleague's change. */
+export class Untraceable extends Error {
+  constructor() {
+    super("The item does not have this change now, but somebody may have changed it again. Check its statement, and enter the change anew if it is still wanted.");
+  }
+}
+
 /** Lets the pending write go to its order at this version. */
 export function acceptVersion(version: number) {
   const write = pendingWrite()!;
   const body = "if_version" in write.body ? { ...write.body, if_version: version } : write.body;
-  store({ ...write, body, ifOrder: { ...write.ifOrder!, version } });
+  storeWrite({ ...write, body, ifOrder: { ...write.ifOrder!, version } });
 }
 
 /** Sends the pending write, and returns the message for the user. If the write is still pending after an error, its outcome is unknown. */
@@ -97,18 +56,21 @@ export async function finishWrite() {
     isRepeat = pendingWrite()!.wasSent;
     await checkOrder(write, isRepeat).catch((error) => stop.abort(error));
     stop.signal.throwIfAborted();
-    store({ ...pendingWrite()!, wasSent: true });
+    storeWrite({ ...pendingWrite()!, wasSent: true });
   });
   const options = { idempotencyKey: write.id, retryMs: WRITE_FOR_MS, signal: stop.signal };
   const send: Send = (body) => client.request(write.method, `/v1/${write.path}`, { ...options, body });
   try {
     const answer = await deliver(write, send);
+    const isUndone = isRepeat && changesItem(write) && (await lacksChange(write));
+    session.throwIfAborted();
     discardWrite();
+    if (isUndone) return `${write.done} Somebody has changed that again since. See the statement.`;
     return write.balance ? adjusted(write, answer as Entry) : write.done;
   } catch (thrown) {
     const error = session.reason ?? stop.signal.reason ?? thrown;
     // A refusal by a proxy, or of the token, says nothing about earlier attempts.
-    const isFinal = error instanceof Outdated || (error instanceof Refused && !isAboutToken(error));
+    const isFinal = error instanceof Outdated || error instanceof Untraceable || (error instanceof Refused && !isAboutToken(error));
     if (isFinal || !(isRepeat || error instanceof OutcomeUnknown)) discardWrite();
     throw error;
   }
@@ -116,14 +78,18 @@ export async function finishWrite() {
 
 type Send = (body: object) => Promise<unknown>;
 
-function deliver(write: Write, send: Send) {
+function deliver(write: Pending, send: Send) {
   if (write.ifOnHand) return recordCount(write.ifOnHand, send);
-  return write.ifPrices || write.ifPrice !== undefined ? replacePrices(write, send) : send(write.body);
+  return changesItem(write) ? changeItem(write, send) : send(write.body);
 }
 
-function adjusted({ done, balance }: Write, entry: Entry) {
-  const now = entry.currency_balance ?? entry.balance;
-  return now === balance ? done : `${done} Another change came in between, so the balance is ${now}, not ${balance}. See the statement.`;
+function adjusted({ done, balance }: Write, { account, currency, ...entry }: Entry) {
+  const [now, predicted] = [entry.currency_balance ?? entry.balance!, balance!];
+  if (now === predicted) return done;
+  const result = account?.type === "customer"
+    ? `the balance is ${money(now, currency)}, not ${money(predicted, currency)}`
+    : `the location has ${plural(Number(now), "unit")} on hand, not ${count(Number(predicted))}`;
+  return `${done} Another change came in between, so ${result}. See the statement.`;
 }
 
 const read = <T>(path: string) => kassa().request<T>("GET", `/v1/${path}`, { retryMs: WRITE_FOR_MS });
@@ -136,10 +102,10 @@ async function checkOrder({ id, ifOrder }: Write, isRepeat: boolean) {
 }
 
 /** Every sale raises an item's version. So `attempt` is repeated until kassa takes its version. */
-async function raceSales(attempt: (isFirst: boolean) => Promise<unknown>) {
-  for (let isFirst = true, deadline = Date.now() + WRITE_FOR_MS; Date.now() < deadline; isFirst = false) {
+async function raceSales(attempt: (losses: number) => Promise<unknown>) {
+  for (let losses = 0, deadline = Date.now() + WRITE_FOR_MS; Date.now() < deadline; losses++) {
     try {
-      return await attempt(isFirst);
+      return await attempt(losses);
     } catch (error) {
       if (!isRefused(error, "version_mismatch")) throw error;
     }
@@ -149,24 +115,47 @@ async function raceSales(attempt: (isFirst: boolean) => Promise<unknown>) {
 
 /** kassa recognizes the repeat of a count only with the same version. So the stored version changes only once kassa has refused it. */
 const recordCount = ({ path, location, units }: NonNullable<Write["ifOnHand"]>, send: Send) =>
-  raceSales(async (isFirst) => {
-    if (!isFirst) {
+  raceSales(async (losses) => {
+    if (losses) {
       const item = await read<Item>(path);
       const [{ on_hand, version }, write] = [item.locations[location] ?? item, pendingWrite()!];
       if (on_hand !== units) throw new Outdated();
-      store({ ...write, body: { ...write.body, if_version: version }, wasSent: false });
+      storeWrite({ ...write, body: { ...write.body, if_version: version }, wasSent: false });
     }
     return send(pendingWrite()!.body);
   });
 
-/** The version is read just before each attempt, and only other prices are a conflict. */
-const replacePrices = ({ path, body, ifPrices, ifPrice }: Write, send: Send) =>
-  raceSales(async () => {
+/** Whether the write is a PUT of the item itself. Such a write has no id in its path. */
+const changesItem = ({ path }: Write) => /^items\/[^/]+$/.test(path);
+
+function has(item: Item, { prices, price, name, for_sale }: ItemSettings) {
+  const text = (prices: Item["prices"]) => String(Object.entries(prices).sort());
+  return (
+    (!prices || text(prices) === text(item.prices)) &&
+    (price === undefined || price === (item.has_price ? item.price : null)) &&
+    (name === undefined || name === (item.name ?? "")) &&
+    (for_sale === undefined || for_sale === item.for_sale)
+  );
+}
+
+const lacksChange = ({ path, body }: Write) => read<Item>(path).then((item) => !has(item, body as ItemSettings), () => false);
+
+/**
+ * Only another value of the changed field is a conflict. kassa recognizes a repeat by its key and its body. So a body that was sent
+ * is sent again before anything is compared, and gets another version only once kassa has refused it.
+ */
+const changeItem = ({ path, ifPrices, ifPrice, ifName }: Write, send: Send) =>
+  raceSales(async (losses) => {
+    const write = pendingWrite()!;
+    const body = write.body as ItemSettings;
+    const isInDoubt = write.wasSent && !losses;
+    if (isInDoubt && "if_version" in body && Date.now() - write.confirmedAtMs < KEY_KNOWN_MS) return send(body);
     const item = await read<Item>(path);
-    const text = (prices: Item["prices"]) => String(Object.entries(prices).sort());
-    const has = ({ prices, price }: ItemSettings) => (prices ? text(prices) === text(item.prices) : price === (item.has_price ? item.price : null));
-    if (has(body as ItemSettings)) return item;
-    if (!has({ prices: ifPrices, price: ifPrice })) throw new Outdated();
-    // Only `prices` overwrites other currencies, and is worth a race against sales.
-    return send(ifPrices ? { ...body, if_version: item.version } : body);
+    if (has(item, body)) return item;
+    if (isInDoubt && item.version !== body.if_version) throw new Untraceable();
+    if (!has(item, { prices: ifPrices, price: ifPrice, name: ifName })) throw new Outdated();
+    // `prices` overwrites other currencies, so it never goes without a version.
+    const if_version = body.prices || losses < RACES_MAX ? item.version : null;
+    storeWrite({ ...write, body: { ...body, if_version }, wasSent: isInDoubt });
+    return send(pendingWrite()!.body);
   });

@@ -57,12 +57,33 @@ function discounted({ total, lines }: Order, value: bigint) {
   return ((value * exact(total)) / sum(lines.map((line) => exact(line.total))) / step) * step;
 }
 
+/** What the customer has paid for these units. */
+export const unitsValue = (order: Order, units: LineUnits[]) => refundedWith(order, units, "total") - refundedWith(order, [], "total");
+
+/** Each refund, with its units' `value` and their part of the lines' totals. The two differ only by an unshared discount. */
+export function valuedRefunds(order: Order) {
+  const refunded = order.lines.map(() => 0);
+  let [linesTotal, value] = [0n, 0n];
+  return order.refunds.map((refund) => {
+    const before = { linesTotal, value };
+    for (const { line, quantity } of refund.lines) {
+      linesTotal -= upTo(order, order.lines[line]!, "total", refunded[line]!);
+      refunded[line]! += quantity;
+      linesTotal += upTo(order, order.lines[line]!, "total", refunded[line]!);
+    }
+    value = hasUnsharedDiscount(order) ? discounted(order, linesTotal) : linesTotal;
+    return { refund, amount: exact(refund.amount), value: value - before.value, linesTotal: linesTotal - before.linesTotal };
+  });
+}
+
+/** The money of standing refunds above their units' value. A refund without lines counts in full. */
+export const refundedBeyondUnits = (order: Order) => sum(valuedRefunds(order).map(({ amount, value }) => max(amount - value, 0n)));
+
 /** The amount of a refund of these units, unless the user has `named` one, and the tax in that amount. */
 export function priceRefund(order: Order, units: LineUnits[], named?: bigint) {
-  const partOf = (field: "total" | "tax") => refundedWith(order, units, field) - refundedWith(order, [], field);
   const left = amountLeft(order);
-  const amount = named ?? min(partOf("total"), left);
-  const tax = named === undefined ? partOf("tax") : share(order, named, ...taxRatio(order, units));
+  const amount = named ?? min(unitsValue(order, units), left);
+  const tax = named === undefined ? refundedWith(order, units, "tax") - refundedWith(order, [], "tax") : share(order, named, ...taxRatio(order, units));
   // No more tax may be left than money.
   return { amount, tax: min(max(tax, taxLeft(order) - (left - amount)), amount, taxLeft(order)) };
 }
@@ -114,12 +135,19 @@ export function refundedByAmount(order: Order) {
   return max(withoutUnits, exact(order.refunded) - refundedWith(order, [], "total"));
 }
 
-/** The money that the provider has given back without saying for which units. */
-export const settledWithoutUnits = ({ refunds }: Order) => sum(refunds.filter(({ lines }) => !lines.length).map(({ settled_amount = "0" }) => exact(settled_amount)));
-
 /** Whether the order has unrefunded units besides these. */
-export const leavesUnits = (order: Order, units: LineUnits[]) =>
+const leavesUnits = (order: Order, units: LineUnits[]) =>
   sum(units.map(({ quantity }) => BigInt(quantity))) < sum(order.lines.map((line) => BigInt(line.quantity - line.refunded)));
+
+/** Whether a refund of these units has no default amount. This is kassa's rule for `amount_needed`, in pod/api/src/v1/checks/refunds.rs. */
+export function needsAmount(order: Order, units: LineUnits[]) {
+  const isInDoubt = hasUnsharedDiscount(order) || refundedBeyondUnits(order) > 0n;
+  const whole = sum(order.lines.map((line) => exact(line.total)));
+  // kassa does not round an unshared discount, so 3.33 is short of a third of 10.
+  const exactValue = (linesTotal: bigint) => (whole ? (linesTotal * exact(order.total)) / whole : 0n);
+  const hasShortRefund = valuedRefunds(order).some(({ refund, amount, linesTotal }) => refund.lines.length > 0 && (refund.voided || amount < exactValue(linesTotal)));
+  return isInDoubt && (leavesUnits(order, units) || hasShortRefund);
+}
 
 /** The part of a refund that the provider has given back, or has to. */
 export const providerPart = (refund: Refund) => exact(refund.amount) - exact(refund.wallet_amount);

@@ -3,7 +3,7 @@
 import type { Order } from "kassa-client";
 import { make } from "../../dom";
 import { exact, money, parseAmount } from "../../shared/amounts";
-import { amountInput, checkbox, checkboxField } from "../fields";
+import { amountInput, checkbox, checkboxField, readEntry } from "../fields";
 import { itemName } from "../names";
 import type { Entered, Terms } from "../refund-terms";
 import { button, muted, toolbar } from "../widgets";
@@ -22,7 +22,7 @@ export interface AmountFields {
 
 export function amountFields(order: Order, isAmountRequired: boolean): AmountFields {
   const [amount, tax, lines] = [amountInput(isAmountRequired, "amount"), amountInput(false, "tax"), lineChoice(order)];
-  const parse = ({ value }: HTMLInputElement) => (value.trim() ? parseAmount(value, order.currency) : undefined);
+  const parse = (control: HTMLInputElement) => readEntry(control, (typed) => (typed.trim() ? parseAmount(typed, order.currency) : undefined));
   return {
     amount,
     tax,

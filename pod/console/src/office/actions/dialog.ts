@@ -7,9 +7,10 @@ import { explain } from "../api";
 import { form } from "../fields";
 import { hasRight, type Right } from "../rights";
 import { SignedOut } from "../token";
-import { writesOfOtherTabs } from "../unanswered";
+import { beginWrite, discardWrite, newId, pendingWrite, type Write, writesOfOtherTabs } from "../unanswered";
 import { button, buttonLink, type Child, errorNote, failure, loading, muted, refresh, toolbar, type Warning, warningNotes } from "../widgets";
-import { acceptVersion, beginWrite, discardWrite, finishWrite, isRecent, newId, OrderChanged, Outdated, pendingWrite, type Write } from "../writes";
+import { acceptVersion, finishWrite, isRecent, OrderChanged, Outdated, Untraceable } from "../writes";
+import { WrongEntry } from "../wrong-entry";
 import { keepEntries } from "./keep-entries";
 
 export interface Draft {
@@ -103,7 +104,13 @@ function show(subject: string | undefined, title: string, ...content: Child[]) {
   dialog.replaceChildren(make("hgroup", "", ...present(subject && muted(subject)), heading), ...content);
   if (!dialog.open) dialog.showModal();
   // No button gets the focus, so a second press of Enter confirms nothing.
-  (dialog.querySelector<HTMLElement>("[autofocus]") ?? dialog.querySelector<HTMLElement>("input, select") ?? heading).focus();
+  focusOn(dialog.querySelector<HTMLElement>("[autofocus]") ?? dialog.querySelector<HTMLElement>("input, select") ?? heading);
+}
+
+/** What the user types next replaces an entry, and is not added to its digits. */
+function focusOn(element: HTMLElement) {
+  element.focus();
+  if (element instanceof HTMLInputElement) element.select();
 }
 
 /** Ignores the second half of a double click, which was aimed at the previous step's button. */
@@ -151,6 +158,8 @@ function edit(subject: string, draft: Draft, restart: (refusal: Refusal) => void
       confirm(subject, draft, stepButton("Back", () => edit(subject, draft, restart)), onRefusal);
     } catch (error) {
       edit(subject, draft, restart, (error as Error).message);
+      const control = error instanceof WrongEntry && dialog.querySelector("form")!.elements.namedItem(error.control);
+      if (control instanceof HTMLElement) focusOn(control);
     }
   };
   const buttons = toolbar(closeButton(), make("button", "primary", "Review"));
@@ -183,6 +192,8 @@ async function send() {
     byId("notice").replaceChildren(namedMessage(write, outcome), ...present(write.onward && buttonLink(...write.onward)));
   } else if (outcome instanceof OrderChanged) {
     showConflict(outcome);
+  } else if (outcome instanceof Untraceable) {
+    show(write.subject, "This change may have been recorded", muted(`“${write.question}”`), errorNote(outcome.message), toolbar(closeButton()));
   } else if (pendingWrite()) {
     showPending(explain(outcome));
   } else if (reopen) {

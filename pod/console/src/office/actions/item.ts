@@ -6,11 +6,12 @@ import { count } from "../../dom";
 import { currencyName, decimal, money, parsePrice } from "../../shared/amounts";
 import { locationName, locationsByUse, locationsOf, MAIN_STOCK, plural, pricesOf } from "../../shared/wording";
 import { isolate } from "../../text";
-import { amountInput, currencyChoice, excessOf, field, noteInput, quantityInput, select } from "../fields";
+import { amountInput, currencyChoice, excessOf, field, noteInput, quantityInput, readEntry, select } from "../fields";
 import { itemName } from "../names";
 import { hasRight } from "../rights";
 import { emptyLocation, missingPrice, mistypedRecall, priceJump, scannedAmount, scannedUnits, unpayablePrice, unusedCurrency } from "../warnings";
 import { muted } from "../widgets";
+import { WrongEntry } from "../wrong-entry";
 import { shopCurrencies } from "./currencies";
 import type { Draft, Plan } from "./dialog";
 
@@ -46,7 +47,7 @@ export function recount(item: Item, location: string): Draft {
     plan(id) {
       const [at, counted] = [place.read(), units.valueAsNumber];
       const promised = at.held + at.committed;
-      if (counted < promised) return shortage(item, at, counted, promised);
+      if (counted < promised) return shortage(item, at, units, promised);
       return {
         ...adjustment(item, id),
         body: { count: counted, location: at.id || undefined, if_version: at.version, reason: note.value.trim() || "Counted" },
@@ -61,12 +62,12 @@ export function recount(item: Item, location: string): Draft {
 }
 
 /** kassa records no count below the units of open orders, and would go on selling the missing units. */
-function shortage(item: Item, at: { id: string }, counted: number, promised: number): Plan {
+function shortage(item: Item, at: { id: string }, { name, valueAsNumber: counted }: HTMLInputElement, promised: number): Plan {
   const cause = `A count of ${count(counted)}${where(item, at)} cannot be recorded, because open orders need ${plural(promised, "unit")}.`;
   const missing = `${plural(promised - counted, "unit")} in open orders`;
   const steps = `Cancel ${missing}, count again, and then put the item back on sale.`;
-  if (!hasRight("shop")) throw new Error(`${cause} Ask a colleague to stop the sale and cancel ${missing}, and then count again.`);
-  if (!item.for_sale) throw new Error(`${cause} ${steps}`);
+  if (!hasRight("shop")) throw new WrongEntry(name, `${cause} Ask a colleague to stop the sale and cancel ${missing}, and then count again.`);
+  if (!item.for_sale) throw new WrongEntry(name, `${cause} ${steps}`);
   return {
     ...setForSale(item, false),
     warnings: [`${cause} While the item is on sale, customers can buy units that are not there.`],
@@ -75,16 +76,16 @@ function shortage(item: Item, at: { id: string }, counted: number, promised: num
   };
 }
 
-export function transfer(item: Item): Draft {
-  const [first, second] = locationsByUse(item).map(([id]) => id);
-  const [source, target, units] = [locationChoice(item, "From", first!), locationChoice(item, "To", second!), quantityInput(1)];
+export function transfer(item: Item, location: string): Draft {
+  const [other] = locationsByUse(item).find(([id]) => id !== location)!;
+  const [source, target, units] = [locationChoice(item, "From", location), locationChoice(item, "To", other), quantityInput(1)];
   return {
     title: `Transfer ${itemName(item)}`,
     fields: [...source.fields, ...target.fields, field("Units to move", units)],
     plan(id) {
       const [from, to, delta] = [source.read(), target.read(), units.valueAsNumber];
-      if (from.id === to.id) throw new Error("Choose two different locations.");
-      if (delta > from.available) throw new Error(`${locationName(from.id)} has only ${plural(from.available, "unit")} available.`);
+      if (from.id === to.id) throw new WrongEntry("To", "Choose two different locations.");
+      if (delta > from.available) throw new WrongEntry(units.name, `${locationName(from.id)} has only ${plural(from.available, "unit")} available.`);
       const route = `from ${locationName(from.id)} to ${locationName(to.id)}`;
       // A transfer's entries name only their own location, so the reason tells the other.
       const reason = `Transferred from ${from.id || MAIN_STOCK} to ${to.id || MAIN_STOCK}`;
@@ -108,7 +109,7 @@ export async function reprice(item: Item): Promise<Draft> {
     title: `Change the price of ${itemName(item)}`,
     fields: [...choice.fields, field("New price", typed)],
     plan() {
-      const [currency, amount] = [choice.read(), parsePrice(typed.value)];
+      const [currency, amount] = [choice.read(), readEntry(typed, parsePrice)];
       const [price, before] = [decimal(amount), prices.get(currency)];
       if (currency && !before && Object.keys(item.prices).length >= PRICES_MAX) {
         throw new Error(`An item can have prices in ${PRICES_MAX} currencies. Use Remove price first.`);
@@ -169,6 +170,7 @@ export function rename(item: Item): Draft {
         method: "PUT",
         path: path`items/${item.sku}`,
         body: { name },
+        ifName: item.name ?? "",
         question: name ? `Call ${isolate(item.sku)} “${isolate(name)}”?` : `Remove the name of ${isolate(item.sku)}?`,
         effects: ["The change also shows on existing orders and their packing slips.", "The SKU stays as it is."],
         done: name ? "Changed the name." : "Removed the name.",

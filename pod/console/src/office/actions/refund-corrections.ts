@@ -1,7 +1,7 @@
 // Making the books follow the payment provider: recording money that the provider has given back, voiding a refund, and refunding
 // voided money again.
 
-import type { Order, Refund } from "kassa-client";
+import type { Entry, Order, Refund } from "kassa-client";
 import { path } from "kassa-client/transport";
 import { make } from "../../dom";
 import { exact, min, money } from "../../shared/amounts";
@@ -9,9 +9,11 @@ import { showTime } from "../../shared/dates";
 import { AGAIN, amountLeft, providerPart, settleable, splitRefund, taxLeft, unshippedUnits } from "../../shared/pricing";
 import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
+import { afterVoid, debtForUnits, wasSettled } from "../debts";
 import { field, noteInput } from "../fields";
 import { checkTerms, refundTerms } from "../refund-terms";
 import { muted } from "../widgets";
+import { WrongEntry } from "../wrong-entry";
 import { amountFields } from "./amount-fields";
 import type { Draft, Offer } from "./dialog";
 import { put } from "./order";
@@ -37,7 +39,7 @@ export function settle(order: Order): Draft {
     fields: [fields],
     plan(id) {
       const [entered, reference] = [typed.read(), typedReference.value.trim() || undefined];
-      if (!entered.amount || entered.amount > most) throw new Error(`Enter an amount above zero, and up to ${show(most)}.`);
+      if (!entered.amount || entered.amount > most) throw new WrongEntry(typed.amount.name, `Enter an amount above zero, and up to ${show(most)}.`);
       // The request names no units, because they would stay refunded after a won dispute.
       const { amount, tax } = checkTerms(order, refundTerms(order, { units: [], ...entered }));
       const twin = order.refunds.findLast((refund) => !refund.voided && (refund.reference === reference || providerPart(refund) === amount));
@@ -55,14 +57,15 @@ export function settle(order: Order): Draft {
   };
 }
 
-/** The corrections of the order's refund with this index. Money that the provider had given back is not offered again: it may be a won dispute's. */
-export function refundCorrections(index: number, isSettled: boolean) {
+/** The corrections of the order's refund with this index. Money that may be a won dispute's is not offered again. */
+export function refundCorrections(index: number, entries: Entry[]) {
   const voiding: Offer<Order> = ["Void refund", (order) => voidRefund(order, order.refunds[index]!), "shop"];
   const repeating: Offer<Order> = ["Refund again", (order) => refundAgain(order, index), "shop"];
   return (order: Order) => {
-    const { amount, voided } = order.refunds[index]!;
+    const refund = order.refunds[index]!;
+    const { amount, voided } = refund;
     const owed = voided && !order.refunds.some(({ id }) => id.endsWith(AGAIN + index)) ? exact(voided.amount) : 0n;
-    return present(amount !== "0" && voiding, !isSettled && owed > 0n && owed <= amountLeft(order) && repeating);
+    return present(amount !== "0" && voiding, wasSettled(order, refund, entries) === false && owed > 0n && owed <= amountLeft(order) && repeating);
   };
 }
 
@@ -82,6 +85,7 @@ function voidRefund(order: Order, refund: Refund): Draft {
       path: path`orders/${order.ref}/refunds/${refund.id}/void`,
       body: { reason: reason.value.trim(), if_version: order.version },
       question: `Void the refund of ${show(refund.amount)}?`,
+      warnings: [debtForUnits(afterVoid(order, refund))],
       effects: present(
         refund.settled_amount === "0" ? "The money no longer counts as refunded, and can be refunded again." : "The money no longer counts as given back.",
         refund.wallet_amount !== "0" && `${show(refund.wallet_amount)} is taken out of the customer's wallet at once.`,
@@ -100,8 +104,7 @@ function refundAgain(order: Order, index: number): Draft {
   return {
     title: `Refund the voided ${shown} again`,
     warnings: [
-      // Only a voided refund's entries show that it was settled, and they may be out of reach.
-      order.external_amount !== "0" && "Go on only if you still owe this money. If it was a chargeback that you won, this gives the money away again.",
+      order.external_amount !== "0" && "Go on only if you still owe this money. If the customer has disputed it, the provider may give it back too.",
       !!later && `${money(later.amount, order.currency)} was refunded on ${showTime(later.time)}. Check that this is not the same money.`,
     ],
     fields: [muted(`The reason for the void was: ${isolate(voided.reason)}`), ...target.fields, field("Reason (optional, no personal data)", reason)],

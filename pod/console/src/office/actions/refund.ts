@@ -2,15 +2,18 @@
 
 import type { Order, OrderLine } from "kassa-client";
 import { make } from "../../dom";
-import { decimal, money } from "../../shared/amounts";
-import { amountLeft, hasUnsharedDiscount, leavesUnits, priceRefund, refundedByAmount, settledWithoutUnits, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits } from "../../shared/pricing";
+import { decimal, exact, money, sum } from "../../shared/amounts";
+import {
+  amountLeft, hasUnsharedDiscount, needsAmount, refundedBeyondUnits, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits,
+} from "../../shared/pricing";
 import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
+import { repaidVoids } from "../debts";
 import { checkbox, checkboxField, field, noteInput, select } from "../fields";
 import { describeUnits, listUnits } from "../names";
-import { type CheckedTerms, checkTerms, hasStock, refundTerms } from "../refund-terms";
+import { type CheckedTerms, checkTerms, hasStock, refundTerms, type Terms } from "../refund-terms";
 import { hasLevel4 } from "../settings";
-import { type Child, muted } from "../widgets";
+import { type Child, type Fact, facts, muted } from "../widgets";
 import { amountFields } from "./amount-fields";
 import type { Draft } from "./dialog";
 import { isFull, put } from "./order";
@@ -36,11 +39,17 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
   const restockField = checkboxField("Put the units back on sale", restock);
   const cancelField = checkboxField(`Also cancel the ${unitCount(toPack)} to pack`, cancelToo);
   const choices = () => ({ units: picker.read(), isCancellation, cancelsToo: cancelToo.checked });
+  const [figures, excess] = [make("div"), Object.assign(make("p", "note warn"), { role: "status" })];
+  const earlier = earlierMoney(order);
 
   const update = () => {
     const terms = refundTerms(order, { ...choices(), ...typed.peek() });
-    const value = show(priceRefund(order, picker.read()).amount);
-    typed.amount.placeholder = terms.asksForAmount ? `Needed: what is still owed of ${value}` : `${value} for the chosen units`;
+    const value: Fact = ["Value of the chosen units", show(terms.value ?? 0n)];
+    figures.replaceChildren(facts("facts", [value, ...earlier]));
+    excess.textContent = excessWarning(order, terms) || "";
+    excess.hidden = !excess.textContent;
+    typed.amount.autofocus = terms.asksForAmount;
+    typed.amount.placeholder = terms.asksForAmount ? "Needed: what is still owed for these units" : terms.lines.length ? show(terms.amount) : "";
     typed.suggest(terms);
     cancelField.hidden = !terms.mayCancel;
     restockField.hidden = !picker.hasStock && !terms.unshipped;
@@ -48,8 +57,11 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
   const fields = make("div", "stack", ...present<Child>(
     !isCancellation && toPack.length > 0 && muted("A partial refund stops no parcel. For units that are not shipped yet, use Cancel."),
     ...picker.fields,
-    field(`Amount (${settledWithoutUnits(order) ? "" : "optional, "}up to ${show(amountLeft(order))})`, typed.amount),
-    hasUnsharedDiscount(order) && muted(`The suggested amount is the units' share of the total, after the order's discount of ${show(order.discount)}.`),
+    figures,
+    hasUnsharedDiscount(order) && muted(`The value is the units' share of the total, after the order's discount of ${show(order.discount)}.`),
+    earlier.length > 0 && muted("If money has gone back for these units already, deduct it."),
+    field(`Amount (${needsAmount(order, []) ? "" : "optional, "}up to ${show(amountLeft(order))})`, typed.amount),
+    excess,
     typed.lineChoice,
     order.currency && field(`Tax in the amount (optional, up to ${show(taxLeft(order))})`, typed.tax),
     cancelField,
@@ -94,18 +106,32 @@ export function targetChoice(order: Order) {
 
 export const amountAndTax = (order: Order, amount: bigint, tax: bigint) => ({ amount: decimal(amount), tax: order.currency ? decimal(tax) : undefined });
 
-function warnings(order: Order, { lines, unshipped, amount, isDefaultAmount, tax }: CheckedTerms) {
+/** The money that has gone back, and that no units account for. */
+function earlierMoney(order: Order): Fact[] {
+  const withoutLines = sum(order.refunds.filter(({ lines }) => !lines.length).map(({ amount }) => exact(amount)));
+  const figures: [string, bigint][] = [
+    ["Already gone back without lines", withoutLines],
+    ["Of that, to repay voided refunds", repaidVoids(order)],
+    ["Already gone back above other units' value", refundedBeyondUnits(order) - withoutLines],
+  ];
+  return figures.filter(([, amount]) => amount).map(([name, amount]) => [name, money(amount, order.currency)]);
+}
+
+const excessWarning = ({ currency }: Order, { amount, value }: Terms) =>
+  value !== null && amount > value && `${money(amount, currency)} is more than the chosen units' value of ${money(value, currency)}.`;
+
+function warnings(order: Order, terms: CheckedTerms) {
+  const { lines, unshipped, amount, tax } = terms;
   const show = (amount: bigint) => money(amount, order.currency);
   const toPack = unshippedUnits(order, unshipped ? lines : []);
-  const [rest, restOfTax, reduction] = [amountLeft(order) - amount, taxLeft(order) - tax, refundedByAmount(order)];
+  const [rest, restOfTax] = [amountLeft(order) - amount, taxLeft(order) - tax];
   const unrefunded = order.lines.map((line, index) => ({ line: index, quantity: line.quantity - line.refunded })).filter(({ quantity }) => quantity);
   // A refund of all the money also pays back the lines that it does not name.
   const withoutStock = (rest ? lines : unrefunded).filter(({ line }) => !order.lines[line]!.stock);
   return [
     amount > 0n && unshipped && withoutStock.length > 0 &&
       `This also refunds ${listUnits(order, withoutStock)}. Leave out anything that the customer already has, such as a delivered gift card.`,
-    amount > 0n && isDefaultAmount && reduction > 0n && leavesUnits(order, lines) &&
-      `${show(reduction)} was refunded earlier as an amount, which the units' value ignores. If that was for these units, enter a lower amount.`,
+    excessWarning(order, terms),
     !rest && toPack.length > 0 &&
       `The order is then refunded in full, but stays on the list to pack with ${listUnits(order, toPack)}. Use Cancel to stop that parcel.`,
     restOfTax > rest && `This leaves ${show(restOfTax)} of tax on an order of which only ${show(rest)} is left.`,

@@ -5,8 +5,9 @@ import { path } from "kassa-client/transport";
 import { type Currency, decimal, exact, money, parseAmount } from "../../shared/amounts";
 import { balancesOf } from "../../shared/wording";
 import { isolate } from "../../text";
-import { amountInput, currencyChoice, field, noteInput, select } from "../fields";
+import { amountInput, currencyChoice, field, noteInput, readEntry, select } from "../fields";
 import { scannedAmount, unusedCurrency } from "../warnings";
+import { WrongEntry } from "../wrong-entry";
 import { shopCurrencies } from "./currencies";
 import type { Draft } from "./dialog";
 
@@ -22,10 +23,10 @@ export async function adjustWallet(customer: Customer, orderCurrencies: Currency
     fields: [field("Change", direction), ...choice.fields, field("Amount", typed), field("Reason (no personal data)", reason)],
     plan(id) {
       const [currency, adds] = [choice.read(), direction.value === "add"];
-      const [amount, before] = [parseAmount(typed.value, currency), exact(balances.get(currency) ?? "0")];
+      const [amount, before] = [readEntry(typed, (text) => parseAmount(text, currency)), exact(balances.get(currency) ?? "0")];
       const [delta, shown] = [adds ? amount : -amount, money(amount, currency)];
-      if (!amount) throw new Error("Enter an amount above zero.");
-      if (before + delta < 0n) throw new Error(`The wallet has only ${money(before, currency)}.`);
+      if (!amount) throw new WrongEntry(typed.name, "Enter an amount above zero.");
+      if (before + delta < 0n) throw new WrongEntry(typed.name, `The wallet has only ${money(before, currency)}.`);
       return {
         method: "PUT",
         path: path`customers/${customer.id}/adjustments/${id}`,

@@ -1,6 +1,6 @@
 // One customer: the wallet's balances, the orders and the statement.
 
-import type { Customer } from "kassa-client";
+import type { Customer, Entry } from "kassa-client";
 import { make } from "../../dom";
 import { money } from "../../shared/amounts";
 import { balancesOf, present } from "../../shared/wording";
@@ -11,19 +11,22 @@ import { adjustWallet } from "../actions/wallet";
 import { kassa } from "../api";
 import { shopLink } from "../settings";
 import { card, type Fact, facts, growingTable, heading, readPage, toolbar } from "../widgets";
-import { ordersOf } from "./order-list";
+import { ordersOf, wasPlaced } from "./order-list";
 import { signed, statement } from "./statement";
+
+/** The entry of a new customer, or of an id that was released but never placed, has zeros in a currency that the shop may not use. */
+const hasMoney = ({ currency, amount, delta, balance }: Entry) => !!currency || [amount, delta, balance].some((figure) => figure && figure !== "0");
 
 export async function customerView(id: string) {
   const list = ordersOf(id);
   const read = () => kassa().getCustomer(id);
   const [customer, orders] = await Promise.all([read(), readPage(list)]);
-  const adjust = (now: Customer) => adjustWallet(now, orders.data.map((order) => order.currency));
+  const adjust = (now: Customer) => adjustWallet(now, orders.data.filter(wasPlaced).map((order) => order.currency));
   const balances = [...balancesOf(customer)].map(([currency, balance]): Fact => [currency ? `Wallet in ${currency}` : "Wallet", money(balance, currency)]);
   const entries = statement((paging) => kassa().listCustomerEntries(id, paging), [
-    ["Amount", (entry) => (entry.amount && !entry.shipment ? money(entry.currency_amount ?? entry.amount, entry.currency) : ""), "number"],
+    ["Amount", (entry) => (entry.amount && !entry.shipment && hasMoney(entry) ? money(entry.currency_amount ?? entry.amount, entry.currency) : ""), "number"],
     ["Wallet change", (entry) => signed(entry.currency_delta ?? entry.delta, (size) => money(size, entry.currency)), "number"],
-    ["Wallet balance", (entry) => money(entry.currency_balance ?? entry.balance ?? "0", entry.currency), "number"],
+    ["Wallet balance", (entry) => (hasMoney(entry) ? money(entry.currency_balance ?? entry.balance ?? "0", entry.currency) : ""), "number"],
   ]);
   const title = `Customer ${isolate(id)}`;
   const buttons = actionButtons({ title, seen: customer, read, changes: walletChanges, actions: () => [["Adjust wallet", adjust, "shop"]] });

@@ -94,7 +94,7 @@ function refundSteps(order: Order, refund: Refund, entries: Entry[]): Step[] {
   const [{ voided }, { tax }, settled] = [refund, refund.voided ?? refund, isSettled(refund, entries)];
   const actor = (isVoid: boolean) => entries.find((entry) => entry.refund === refund.id && (entry.kind === "order.refund_voided") === isVoid)?.actor;
   const amount = show((voided ?? refund).amount);
-  const controls = correctionButtons(order, refundCorrections(order.refunds.indexOf(refund), settled));
+  const controls = correctionButtons(order, refundCorrections(order.refunds.indexOf(refund), entries));
   const step = {
     time: refund.time,
     title: refund.unshipped ? `Cancelled ${unitCount(refund.lines)} for ${amount}` : `Refunded ${amount}`,

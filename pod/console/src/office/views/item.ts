@@ -15,7 +15,7 @@ import { kassa } from "../api";
 import { itemName } from "../names";
 import { hasLevel4 } from "../settings";
 import { mistypedRecall, unpayablePrice } from "../warnings";
-import { address, badge, card, type Column, type Fact, facts, growingTable, heading, table, tabs, toolbar, warningNotes } from "../widgets";
+import { address, badge, card, type Column, type Fact, facts, growingTable, heading, paragraphs, table, tabs, toolbar, warningNotes } from "../widgets";
 import { CUSTOMER, FILTERS, ID, PLACED } from "./order-list";
 import { signed, statement } from "./statement";
 
@@ -24,11 +24,12 @@ const UNITS: [string, keyof Location][] = [["Available", "available"], ["In chec
 function actionsAt(location: string) {
   const receiving: Offer<Item> = ["Receive", (item) => receive(item, location), "warehouse"];
   const counting: Offer<Item> = ["Count", (item) => recount(item, location), "warehouse"];
+  const transferring: Offer<Item> = ["Transfer", (item) => transfer(item, location), "warehouse"];
   return (item: Item) =>
     present<Offer<Item>>(
       receiving,
       counting,
-      locationsOf(item).length > 1 && ["Transfer", transfer, "warehouse"],
+      locationsOf(item).length > 1 && transferring,
       ["Change price", reprice, "shop"],
       Object.keys(item.prices).length > 0 && ["Remove price", removePrice, "shop"],
       hasLevel4() && ["Change name", rename, "shop"],
@@ -62,17 +63,19 @@ export async function itemView(sku: string, wanted: string | null) {
     ...warningNotes([!item.for_sale && mistypedRecall(item), ...[...pricesOf(item)].map(([currency, price]) => unpayablePrice(exact(price), currency))]),
     make("div", "card", figures),
     card("Stock", [table([["Location", ([id]) => locationName(id)], ...numbers], locations)]),
-    ...present(hasLevel4() && make("div", "thirds", openOrders(sku, "pack"), openOrders(sku, "holds"))),
+    ...present(hasLevel4() && make("div", "thirds", openOrders(item, "pack"), openOrders(item, "holds"))),
     card("Statement", [entries], ...present(links.length > 1 && tabs("Location", links, locations.findIndex(([id]) => id === location)))),
   ];
 }
 
-function openOrders(sku: string, show: keyof typeof FILTERS) {
-  const { title, list } = FILTERS[show];
+function openOrders(item: Item, show: keyof typeof FILTERS) {
+  const [{ title, list }, { sku }] = [FILTERS[show], item];
   const units = (order: Order) =>
-    order.lines
-      .filter((line) => line.sku === sku && line.stock)
-      .reduce((total, line) => total + (order.state === "held" ? line.quantity : unitsToShip(order, line)), 0);
-  const columns: Column<Order>[] = [ID, PLACED, CUSTOMER, ["Units", (order) => count(units(order)), "number"]];
+    locationsOf(item).flatMap(([id]) => {
+      const lines = order.lines.filter((line) => line.sku === sku && line.stock && (line.location ?? "") === id);
+      const total = lines.reduce((total, line) => total + (order.state === "held" ? line.quantity : unitsToShip(order, line)), 0);
+      return present(total > 0 && count(total) + (locationsOf(item).length > 1 ? ` at ${locationName(id)}` : ""));
+    });
+  const columns: Column<Order>[] = [ID, PLACED, CUSTOMER, ["Units", (order) => make("div", "", ...paragraphs(units(order))), "number places"]];
   return card(title, [growingTable({ ...list({ sku, order: "oldest" }), pageSize: 10, columns })]);
 }

@@ -9,7 +9,7 @@ import { itemPath } from "../addresses";
 import { kassa } from "../api";
 import { field, input } from "../fields";
 import { itemName, type Named, nameOf } from "../names";
-import { badge, button, type Child, type Column, empty, focusRow, heading, link, muted, table, toolbar } from "../widgets";
+import { address, badge, button, type Child, type Column, empty, focusRow, heading, link, muted, table, toolbar } from "../widgets";
 
 const BATCH_ITEMS = 5000;
 const PAGE_SIZE = 1000;
@@ -33,10 +33,11 @@ const COLUMNS: Column<Item>[] = [
   AVAILABLE,
 ];
 
-export async function itemsView(cursor: string | null) {
+export async function itemsView(parameters: URLSearchParams) {
+  const cursor = parameters.get("cursor");
   const { items, next } = await readBatch(cursor);
   items.sort((a, b) => alphabetically(a.sku, b.sku));
-  const [filter, total, box] = [input({}), Object.assign(muted(), { role: "status" }), make("div", "stack")];
+  const [filter, total, box] = [input({ value: parameters.get("filter") ?? "" }), Object.assign(muted(), { role: "status" }), make("div", "stack")];
   const show = (rows: number) => {
     const words = filter.value.toLowerCase().split(/\s+/);
     const found = items.filter((item) => words.every((word) => itemName(item).toLowerCase().includes(word)));
@@ -47,7 +48,11 @@ export async function itemsView(cursor: string | null) {
     total.textContent = plural(found.length, "item");
     box.replaceChildren(...present<Child>(found.length ? table(COLUMNS, found.slice(0, rows)) : empty("No items."), found.length > rows && make("div", "", more)));
   };
-  filter.oninput = () => show(ROWS_SHOWN);
+  filter.oninput = () => {
+    show(ROWS_SHOWN);
+    // Back from an item comes to this address.
+    history.replaceState(null, "", address("items", { cursor, filter: filter.value }));
+  };
   show(ROWS_SHOWN);
   const batches = present(cursor && link("First items", "items"), next && link("Further items", "items", { cursor: next }));
   return present<Node>(

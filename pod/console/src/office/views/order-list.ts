@@ -39,13 +39,16 @@ export function status(order: Order) {
   ));
 }
 
+/** The release of an unknown id stores an order without lines. That order has no currency, not even the unnamed one. */
+export const wasPlaced = (order: Order) => order.lines.length > 0;
+
 export const ID: Column<Order> = ["Order", (order) => link(isolate(order.id), orderPath(order.ref))];
 export const CUSTOMER: Column<Order> = ["Customer", (order) => link(isolate(order.customer), customerPath(order.customer))];
 export const PLACED: Column<Order> = ["Placed", (order) => showTime(order.created_at), "time"];
 const STATUS: Column<Order> = ["Status", status, "status"];
 const CONTENTS: Column<Order> = ["Contents", (order) => make("div", "", ...paragraphs(describeUnits(order, unshippedUnits(order), LINES_NAMED))), "contents"];
 const TO_PACK: Column<Order> = ["Units", (order) => count(totalQuantity(unshippedUnits(order))), "number"];
-export const TOTAL: Column<Order> = ["Total", (order) => money(order.total, order.currency), "number"];
+export const TOTAL: Column<Order> = ["Total", (order) => (wasPlaced(order) ? money(order.total, order.currency) : ""), "number"];
 
 export const orderList = (query: FindOrdersQuery): List<Order> => ({
   source: (paging) => kassa().findOrders({ ...query, ...paging }),

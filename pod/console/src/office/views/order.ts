@@ -1,8 +1,8 @@
 // One order: its lines, its sums, its payment and its history.
 
-import type { Entry, Order, OrderLine } from "kassa-client";
+import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
-import { exact, min, money, sum } from "../../shared/amounts";
+import { exact, money, sum } from "../../shared/amounts";
 import { showTime } from "../../shared/dates";
 import { amountLeft, possiblyOwed, settleable, unitsToReturn, unitsToShip, unrepaidVoids, unshippedUnits } from "../../shared/pricing";
 import { present, totalQuantity } from "../../shared/wording";
@@ -12,9 +12,10 @@ import { orderSubject, readOrder, release, shipping } from "../actions/order";
 import { cancel, refund } from "../actions/refund";
 import { settle } from "../actions/refund-corrections";
 import { customerPath, slipPath } from "../addresses";
+import { debtWarnings } from "../debts";
 import { hasLevel4, shopLink } from "../settings";
 import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, table, toolbar, warningNotes } from "../widgets";
-import { history, isSettled, laterEntries } from "./history";
+import { history, laterEntries } from "./history";
 import { itemCell } from "./items";
 import { status } from "./order-list";
 
@@ -25,10 +26,10 @@ export async function orderView(ref: string) {
   const order = await readOrder(ref);
   const slip = present(unshippedUnits(order).length > 0 && buttonLink("Packing slip", slipPath(ref)));
   const links = present(shopLink("order", order.id), shopLink("customer", order.customer));
-  const warnings = make("div", "stack", ...voidWarnings(order, []));
+  const warnings = make("div", "stack", ...warningNotes(debtWarnings(order, [])));
   const loadHistory = async () => {
     const entries = await laterEntries(order);
-    warnings.replaceChildren(...voidWarnings(order, entries));
+    warnings.replaceChildren(...warningNotes(debtWarnings(order, entries)));
     return history(order, entries);
   };
   return [
@@ -50,20 +51,6 @@ function actions(order: Order) {
     isRefundable && hasLevel4() && settleable(order) > 0n && ["Record chargeback", settle, "shop"],
     order.state === "held" && ["Cancel", release, "shop"],
   );
-}
-
-function voidWarnings(order: Order, entries: Entry[]) {
-  const owed = (settled: boolean) => {
-    const voids = unrepaidVoids(order).filter((refund) => isSettled(refund, entries) === settled);
-    return voids.length > 0 && money(min(sum(voids.map(({ voided }) => exact(voided!.amount))), amountLeft(order)), order.currency);
-  };
-  const [refunded, settled] = [owed(false), owed(true)];
-  return warningNotes([
-    refunded && `A refund was voided, so up to ${refunded} may be owed to the customer. Check the history: a won dispute leaves nothing to pay.`,
-    settled &&
-      "Money that the provider had given back was voided. If you won a dispute, nothing is owed. " +
-        `If a refund in the provider's dashboard failed, use Refund to pay up to ${settled}.`,
-  ]);
 }
 
 const price = (line: OrderLine) => exact(line.unit_price) * BigInt(line.quantity);

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash, randomUUID } from "node:crypto";
 import { describe, test } from "node:test";
+import type { Order } from "kassa-client/exact";
 import { Stripe } from "../src/index.js";
 import { advanceDispute, chargeBack, failRefund, forgetKeys, inquire } from "./bank.js";
 import {
@@ -190,6 +191,22 @@ describe("a payment", () => {
     await settle(payment);
     await voidRefund(order, "by-hand");
     assert.deepEqual([await settle(payment), await unitsAndBalance()], [["card_not_charged 3"], [1, "3"]]);
+  });
+
+  test("that expires after a parcel and store credit is left to staff, who cancel or void", async () => {
+    for (const [step, left] of [
+      [(order: Order) => refund(order, "rest", { unshipped: true, amount: "4" }), ["card_not_charged 4"]],
+      [(order: Order) => voidRefund(order, "credit"), ["card_not_charged 3"]],
+    ] as const) {
+      const { order, payment, sku } = await hold();
+      await capture(order, payment);
+      await kassa.shipOrderByRef(order.ref, "parcel", { lines: ONE_UNIT.lines });
+      await refund(order, "credit", { amount: "1", to: "wallet" });
+      await stripe.paymentIntents.cancel(payment);
+      assert.match(await textOf(payment), /units are not cancelled: a refund without lines/);
+      await step(order);
+      assert.deepEqual([await settle(payment), (await kassa.getItem(sku)).available], [left, 1]);
+    }
   });
 
   test("that expires after a settled refund is cancelled if nothing has shipped", async () => {

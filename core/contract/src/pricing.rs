@@ -193,12 +193,34 @@ impl Order {
     #[must_use]
     pub fn value_of(&self, lines: &[(usize, Returned)]) -> (Money, Money) {
         let (amount_left, tax_left) = self.unrefunded();
+        let (amount, tax) = self.parts_of(lines, &self.line_totals(), &mut self.refunded_units());
+        (amount.min(amount_left), tax.min(tax_left))
+    }
+
+    /// Each refund, voided or not, with the part of the total that was paid for its units. That is zero for a refund without
+    /// lines. Unlike in [`Self::value_of`], a discount also counts in an order without a currency.
+    pub fn valued_refunds(&self) -> impl Iterator<Item = (&Refund, Money)> {
+        let (totals, mut refunded) = (self.line_totals(), vec![0; self.lines.len()]);
+        // The sum of the lines' totals exceeds the order's total only by a discount that is not spread over them.
+        let undiscounted: Money = totals.iter().copied().sum();
+        self.refunds.iter().map(move |refund| {
+            let (value, _) = self.parts_of(&refund.lines, &totals, &mut refunded);
+            (refund, exact_share(self.total, value, undiscounted))
+        })
+    }
+
+    /// The units' parts of their lines' `totals` and taxes. `refunded` has each line's units that came before, and gains these.
+    fn parts_of(
+        &self,
+        lines: &[(usize, Returned)],
+        totals: &[Money],
+        refunded: &mut [u64],
+    ) -> (Money, Money) {
         let Some(coin) = self.coin() else {
             let prices =
                 lines.iter().filter_map(|(index, it)| self.lines[*index].unit_price.checked_mul(it.quantity));
-            return (amount_left.min(prices.sum()), Money::ZERO);
+            return (prices.sum(), Money::ZERO);
         };
-        let (totals, mut refunded) = (self.line_totals(), self.refunded_units());
         let (mut amount, mut tax) = (Money::ZERO, Money::ZERO);
         for &(index, Returned { quantity, .. }) in lines {
             let (line, before) = (&self.lines[index], refunded[index]);
@@ -210,7 +232,7 @@ impl Order {
             amount = amount.saturating_add(part_of(totals[index]));
             tax = tax.saturating_add(part_of(line.tax));
         }
-        (amount.min(amount_left), tax.min(tax_left))
+        (amount, tax)
     }
 
     /// The tax in `amount`, at the ratio of tax to money in the unrefunded rest of the order.
@@ -253,6 +275,15 @@ impl Order {
         let least = tax_left.saturating_sub(amount_left.saturating_sub(amount));
         tax.max(least).min(amount).min(tax_left)
     }
+}
+
+/// `amount` × `part` ÷ `whole`, rounded down to the last digit that [`Money`] has. Zero if `whole` is zero.
+fn exact_share(amount: Money, part: Money, whole: Money) -> Money {
+    let [amount, part, whole] = [amount, part, whole].map(|it| BigUint::from(it.to_units().unsigned_abs()));
+    if whole == BigUint::ZERO {
+        return Money::ZERO;
+    }
+    i128::try_from(amount * part / whole).ok().and_then(Money::from_units).unwrap_or(Money::MAX)
 }
 
 /// Refuses the amount in one field of a request. `pointer` is the field's JSON Pointer.

@@ -149,7 +149,7 @@ export function refusal({ problem: { code, item_id, detail } }: Refused) {
   if (code === "out_of_stock") return problem(html`We do not have enough of <bdi>${item_id}</bdi>. <a href="/basket">Change your basket</a>.`);
   if (code === "total_mismatch") return problem(html`A price has changed. <a href="/basket">Check your basket</a>.`);
   if (code === "insufficient_credit") return problem(html`Your wallet has changed. <a href="/basket">Check your basket</a>.`);
-  if (code === "amount_needed") return problem("Money of this order has already gone back to your card. Please ask our staff.");
+  if (code === "amount_needed") return problem("An earlier refund of this order may already cover a part of this. Please ask our staff.");
   if (["order_paid", "order_expired", "order_released", "order_replaced"].includes(code)) {
     return problem(html`That order can no longer be changed. <a href="/orders">Check your orders</a> before you <a href="/basket">order again</a>.`);
   }

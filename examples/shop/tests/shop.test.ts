@@ -47,6 +47,17 @@ test("after a refund in the dashboard, the shop refunds only the last unit, and 
   assert.deepEqual([(await cardRefunds(payment)).sort(), await shop.getBalance(customer)], [[100, 200, 500], "5"]);
 });
 
+test("after store credit for a scratch, the shop leaves a cancellation to staff, and does not speak of the card", async () => {
+  const { customer, order, payment } = await hold(randomUUID());
+  await cards.settle(payment);
+  await kassa.refundOrderByRef(order.ref, "office", { amount: "2", to: "wallet", reason: "scratched" });
+  const headers = { Cookie: customer.replace("guest-", "guest="), Origin: "http://localhost" };
+  const body = new URLSearchParams({ line: "0", kind: "cancel" });
+  const refused = await app.request(`/orders/${order.id}/refunds/${randomUUID()}`, { method: "POST", headers, body });
+  assert.equal(refused.status, 409);
+  assert.match(await refused.text(), /An earlier refund of this order/);
+});
+
 test("the shop does not start with a currency that it cannot charge exactly", async () => {
   const messages = { KWD: /cannot use KWD/, MGA: /cannot use MGA/, jpy: /a code such as EUR/, ISK: /Set CARD_AMOUNT_MIN.* in ISK/ };
   await Promise.all(Object.entries(messages).map(([CURRENCY, message]) => assert.rejects(startShop({ CURRENCY }), message)));

@@ -102,19 +102,59 @@ fn a_cancellation_without_lines_needs_an_amount_once_the_customer_keeps_somethin
 #[test]
 fn a_part_needs_an_amount_while_a_settled_refund_without_lines_stands() {
     let sale = Sale::charged_back(3);
-    needs_amount(sale.refund("a", units(1)), "settled refund");
+    needs_amount(sale.refund("a", units(1)), "earlier refund");
     has(get(&sale.0), json!({"refunded": "6", "version": 2}));
     sale.void_chargeback();
     has(sale.refund("a", units(1)), refunded("10"));
     has(Sale::charged_back(3).refund("a", with(units(1), json!({"amount": "4"}))), refunded("10"));
 }
 
+/// Each case has the earlier refunds of three units that cost 10 each, and what the order has refunded after a default for one
+/// more unit, and after one for all remaining units. `None` stands for `amount_needed`.
 #[test]
-fn goodwill_and_a_settled_refund_with_lines_leave_the_default() {
-    for earlier in [json!({"amount": "6"}), with(units(1), chargeback())] {
-        let sale = Sale::of(3, json!({"currency": "EUR"}));
-        has(sale.refund("earlier", earlier), refunded("6"));
-        has(sale.refund("a", units(1)), refunded("16"));
+fn an_order_in_doubt_has_a_default_only_for_all_remaining_units_after_refunds_that_paid_in_full() {
+    let amount = |amount: &str| json!({"amount": amount});
+    let unit_for = |money| with(units(1), amount(money));
+    let voided = |refund| with(refund, json!({"reason": "voided"}));
+    // The last two columns are for an order that is in doubt from the start.
+    let cases = [
+        (vec![], [Some("10"), Some("30"), None, Some("30")]),
+        (vec![amount("6")], [None, Some("30"), None, Some("30")]),
+        (vec![with(amount("6"), json!({"to": "wallet"}))], [None, Some("30"), None, Some("30")]),
+        (vec![voided(amount("6"))], [Some("10"), Some("30"), None, Some("30")]),
+        (vec![unit_for("10")], [Some("20"), Some("30"), None, Some("30")]),
+        (vec![unit_for("10.01")], [None, Some("30"), None, Some("30")]),
+        (vec![unit_for("9.99")], [Some("19.99"), Some("29.99"), None, None]),
+        (vec![with(units(1), chargeback())], [Some("16"), Some("26"), None, None]),
+        (vec![voided(unit_for("10"))], [Some("10"), Some("20"), None, None]),
+        (vec![voided(unit_for("15"))], [Some("10"), Some("20"), None, None]),
+        (vec![amount("6"), unit_for("10")], [None, Some("30"), None, Some("30")]),
+        (vec![chargeback(), unit_for("4")], [None; 4]),
+        (vec![voided(unit_for("10")), amount("10")], [None; 4]),
+    ];
+    let at_20 = json!([{"sku": "mug", "quantity": 3, "unit_price": "20", "stock": false}]);
+    let orders = [json!({"currency": "EUR"}), json!({"lines": at_20, "discount": "30"})];
+    for (earlier, expected) in cases {
+        let left = 3 - earlier.iter().filter(|it| it.get("lines").is_some()).count() as u64;
+        let tries = orders.iter().flat_map(|order| [(order, 1), (order, left)]);
+        for ((order, count), expected) in tries.zip(expected) {
+            let sale = Sale::of(3, order.clone());
+            for (id, refund) in earlier.iter().enumerate() {
+                has(sale.refund(&id.to_string(), refund.clone()), json!({"state": "paid"}));
+                if refund["reason"] == "voided" {
+                    done("POST", &format!("{}/refunds/{id}/void", sale.0), &json!({"reason": "failed"}));
+                }
+            }
+            let (answer, case) =
+                (sale.refund("a", units(count)), format!("{count} of {order} after {earlier:?}"));
+            assert_eq!(answer["refunded"].as_str(), expected, "{case}");
+            if expected.is_some() {
+                assert_eq!(sale.refund("a", units(count)), answer, "the repeat of {case}");
+            } else {
+                needs_amount(answer, "still owed");
+                has(sale.refund("a", with(units(count), amount("1"))), json!({"state": "paid"}));
+            }
+        }
     }
 }
 
@@ -127,7 +167,7 @@ fn a_recorded_refund_keeps_its_answers_after_a_chargeback() {
         has(sale.refund("a", with(units(1), json!({"if_version": if_version}))), refunded("16"));
     }
     has(sale.refund("dispute", units(1)), json!({"code": "id_reused"}));
-    needs_amount(sale.refund("b", units(1)), "settled refund");
+    needs_amount(sale.refund("b", units(1)), "earlier refund");
 }
 
 #[test]
@@ -159,11 +199,11 @@ fn a_late_attempt_of_a_refused_refund_is_refused_too() {
     let (sale, header) = (Sale::charged_back(2), format!("Kassa-Request-Id: {}", new_id()));
     let (path, body) = (format!("{}/refunds/a", sale.0), with(units(1), json!({"reason": "returned"})));
     let attempt = |pod: usize| json_of(&send_with(shop().pods[pod], &header, "PUT", &path, &body), 409);
-    needs_amount(attempt(0), "settled refund");
+    needs_amount(attempt(0), "earlier refund");
     sale.void_chargeback();
     // An nginx gives each request an id of its own.
     if shop().pods.len() > 1 {
-        needs_amount(attempt(1), "settled refund");
+        needs_amount(attempt(1), "earlier refund");
     }
     has(sale.refund("a", units(1)), refunded("10"));
 }
@@ -190,7 +230,7 @@ fn no_default_refund_is_recorded_after_a_chargeback_that_races_it() {
         if answer["state"] == "paid" {
             has(get(&sale.0), json!({"refunds": [{"id": "a"}, {"id": "dispute"}]}));
         } else {
-            needs_amount(answer, "settled refund");
+            needs_amount(answer, "earlier refund");
             has(get(&sale.0), refunded("6"));
         }
     }

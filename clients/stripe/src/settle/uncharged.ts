@@ -71,14 +71,14 @@ export async function undoSale(
   return [...unchargedMatters(await kassa.getOrderByRef(ref), payment)];
 }
 
-/** Only staff know which units their settled refund was for. A wrong amount would credit the wallet, or misstate what to collect. */
+/** Only staff know which units an earlier refund was for. A wrong amount would credit the wallet, or misstate what to collect. */
 function cancellationByStaff(order: Order, payment: Stripe.PaymentIntent): Matter[] {
   const finding: Finding = {
     kind: "card_not_charged",
     problem:
-      "The card could not be charged, but the unshipped units are not cancelled: a settled refund without lines may have been for them.",
+      "The card could not be charged, but the unshipped units are not cancelled: a refund without lines, or above their value, may have paid for them.",
     nextStep:
-      "Do not ship this order. If the settled refund is a mistake, void it, and the units are cancelled by themselves. " +
+      "Do not ship this order. If each such refund is a mistake, void it, and the units are cancelled by themselves. " +
       `Otherwise cancel them, with ${REST_OF_VALUE}.`,
     circumstances: "amount_needed",
   };

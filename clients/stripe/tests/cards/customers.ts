@@ -130,9 +130,6 @@ export const AFTER_SALE: ((order: Order) => Promise<unknown>)[] = [
   ship,
   (order) => ship(order).then(() => refund(order, "return", { lines: ONE_UNIT })),
   (order) =>
-    Promise.all([
-      refund(order, "one", { lines: ONE_UNIT, unshipped: true }),
-      refund(order, "late", { amount: "1.13" }),
-    ]),
+    refund(order, "one", { lines: ONE_UNIT, unshipped: true }).then(() => refund(order, "late", { amount: "1.13" })),
   (order) => refund(order, "goodwill", { amount: "2.01", to: "wallet" }),
 ];

@@ -375,8 +375,10 @@ export type NewRefund = {
   reason: string;
   /**
    * The money to refund. The default is the units' part of their lines' totals, and at most the unrefunded part of
-   * the order's total. Unless all remaining units are refunded, there is no default (`amount_needed`) if the order
-   * has a discount and no currency, or has a settled refund without lines that is not voided.
+   * the order's total. An order is in doubt if it has a discount and no currency, or a standing refund above the
+   * value of its lines, which is 0 without lines. Such an order has a default only for all remaining units, and
+   * only if every earlier refund with lines stands and has paid at least their value. Otherwise the answer is
+   * `amount_needed`.
    */
   amount?: Decimal | null;
   /** The request is refused unless the order's current `version` equals this number. A repeat ignores this field. */

@@ -217,9 +217,10 @@ class Operations(Transport):
         Args:
             reason: Why, for people.
             amount: The money to refund. The default is the units' part of their lines' totals, and at most the
-                unrefunded part of the order's total. Unless all remaining units are refunded, there is no default
-                (`amount_needed`) if the order has a discount and no currency, or has a settled refund without lines
-                that is not voided.
+                unrefunded part of the order's total. An order is in doubt if it has a discount and no currency, or
+                a standing refund above the value of its lines, which is 0 without lines. Such an order has a
+                default only for all remaining units, and only if every earlier refund with lines stands and has
+                paid at least their value. Otherwise the answer is `amount_needed`.
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
@@ -643,9 +644,10 @@ class Operations(Transport):
         Args:
             reason: Why, for people.
             amount: The money to refund. The default is the units' part of their lines' totals, and at most the
-                unrefunded part of the order's total. Unless all remaining units are refunded, there is no default
-                (`amount_needed`) if the order has a discount and no currency, or has a settled refund without lines
-                that is not voided.
+                unrefunded part of the order's total. An order is in doubt if it has a discount and no currency, or
+                a standing refund above the value of its lines, which is 0 without lines. Such an order has a
+                default only for all remaining units, and only if every earlier refund with lines stands and has
+                paid at least their value. Otherwise the answer is `amount_needed`.
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
@@ -1001,9 +1003,10 @@ class AsyncOperations(AsyncTransport):
         Args:
             reason: Why, for people.
             amount: The money to refund. The default is the units' part of their lines' totals, and at most the
-                unrefunded part of the order's total. Unless all remaining units are refunded, there is no default
-                (`amount_needed`) if the order has a discount and no currency, or has a settled refund without lines
-                that is not voided.
+                unrefunded part of the order's total. An order is in doubt if it has a discount and no currency, or
+                a standing refund above the value of its lines, which is 0 without lines. Such an order has a
+                default only for all remaining units, and only if every earlier refund with lines stands and has
+                paid at least their value. Otherwise the answer is `amount_needed`.
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
@@ -1429,9 +1432,10 @@ class AsyncOperations(AsyncTransport):
         Args:
             reason: Why, for people.
             amount: The money to refund. The default is the units' part of their lines' totals, and at most the
-                unrefunded part of the order's total. Unless all remaining units are refunded, there is no default
-                (`amount_needed`) if the order has a discount and no currency, or has a settled refund without lines
-                that is not voided.
+                unrefunded part of the order's total. An order is in doubt if it has a discount and no currency, or
+                a standing refund above the value of its lines, which is 0 without lines. Such an order has a
+                default only for all remaining units, and only if every earlier refund with lines stands and has
+                paid at least their value. Otherwise the answer is `amount_needed`.
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.

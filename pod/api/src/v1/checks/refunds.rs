@@ -1,7 +1,10 @@
-//! Refuses a refund without an amount if the default amount could pay too much.
+//! A refund has a default amount only if that amount is certain: see [`needs_amount`].
 //!
 //! The refund is sent with the version that the check has read, and is checked again if the order has changed. A refund's
 //! fingerprint leaves that version out, so its repeats are still recognized.
+
+#[cfg(test)]
+mod tests;
 
 use super::{Attempt, Decision, declined};
 use crate::level::check_level;
@@ -17,10 +20,10 @@ use kassa_shop::payment::refunded_lines;
 /// The version of an order that does not exist. A shard refuses every new refund that asks for it.
 const NO_VERSION: u64 = 0;
 
-const AFTER_SETTLED_REFUND: &str = "the provider has already given money back in a settled refund without lines, which may \
-    have been for these units: send an `amount`, the part of their value that is still owed";
+const AFTER_EXCESS: &str = "an earlier refund has no lines, or has paid more than their value, and that money may have been \
+    for these units: send an `amount`, the part of their value that is still owed";
 const WITH_DISCOUNT: &str = "the order has a discount and no currency, so these units have no exact share of its total: \
-    send an `amount`, the part of the total that was paid for them";
+    send an `amount`, the part of the total that was paid for them and is still owed";
 
 pub(super) async fn send(
     attempt: &Attempt<'_>,
@@ -89,29 +92,40 @@ fn needs_another_read(why: &Declined, asked: &RefundRequest, recorded: Option<&R
         || matches!(why, Declined::IdReused if recorded.is_none())
 }
 
-/// A refund of all remaining units needs no amount: the customer keeps nothing, and the default is at most what is left of the total.
+/// Whether the units' default amount is uncertain.
+///
+/// An order is in doubt if a discount is not spread over its lines, or if it has given money back that may have been for any
+/// units. The default is then certain only if it is all that is left of the total, and none of that is for other units: neither
+/// for units that the customer keeps, nor for those of an earlier refund that has paid less than their value.
 fn needs_amount(order: &Order, asked: &RefundRequest) -> bool {
-    let leaves_units = || {
-        let Ok(lines) = refunded_lines(order, asked) else { return false };
-        let mut refunded = order.refunded_units();
-        lines.iter().for_each(|(index, it)| refunded[*index] += it.quantity);
-        order.lines.iter().zip(refunded).any(|(line, refunded)| refunded < line.quantity)
-    };
-    order.state == OrderState::Paid
-        && (has_unshared_discount(order) || has_settled_refund_without_lines(order))
-        && leaves_units()
+    if order.state != OrderState::Paid || !has_unshared_discount(order) && !has_excess(order) {
+        return false;
+    }
+    // The shard has a refusal of its own for wrong lines.
+    let Ok(lines) = refunded_lines(order, asked) else { return false };
+    let mut refunded = order.refunded_units();
+    lines.iter().for_each(|(index, it)| refunded[*index] += it.quantity);
+    let leaves_units = order.lines.iter().zip(refunded).any(|(line, refunded)| refunded < line.quantity);
+    leaves_units || has_shortfall(order)
 }
 
 fn has_unshared_discount(order: &Order) -> bool {
     order.currency.is_none() && order.discount > Money::ZERO
 }
 
-fn has_settled_refund_without_lines(order: &Order) -> bool {
-    order.standing_refunds().any(|it| it.lines.is_empty() && it.settled_amount() > Money::ZERO)
+/// Whether a standing refund has paid more than the value of its lines, which is zero if it has none.
+fn has_excess(order: &Order) -> bool {
+    order.valued_refunds().any(|(refund, value)| refund.voided.is_none() && refund.amount > value)
+}
+
+/// Whether a refund with lines is voided, or has paid less than their value.
+fn has_shortfall(order: &Order) -> bool {
+    order
+        .valued_refunds()
+        .any(|(refund, value)| !refund.lines.is_empty() && (refund.voided.is_some() || refund.amount < value))
 }
 
 fn amount_needed(order: Option<&Order>) -> Problem {
-    let is_only_discount =
-        order.is_some_and(|it| has_unshared_discount(it) && !has_settled_refund_without_lines(it));
-    Problem::new(Code::AmountNeeded, if is_only_discount { WITH_DISCOUNT } else { AFTER_SETTLED_REFUND })
+    let is_only_discount = order.is_some_and(|it| has_unshared_discount(it) && !has_excess(it));
+    Problem::new(Code::AmountNeeded, if is_only_discount { WITH_DISCOUNT } else { AFTER_EXCESS })
 }

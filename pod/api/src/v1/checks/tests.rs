@@ -82,12 +82,14 @@ fn order(discount: u32, refunds: &[Refund]) -> Outcome {
     Outcome::Done(V1Answer::Order(order).into())
 }
 
-fn goodwill() -> Refund {
-    Refund { id: "other".into(), amount: Money::whole(3), ..Refund::default() }
+/// The refund of the other unit.
+fn other() -> Refund {
+    let lines = vec![(0, Returned { quantity: 1, restock: false })];
+    Refund { id: "other".into(), amount: Money::whole(10), lines, ..Refund::default() }
 }
 
 fn chargeback() -> Refund {
-    Refund { settled: true, ..goodwill() }
+    Refund { id: "dispute".into(), amount: Money::whole(3), settled: true, ..Refund::default() }
 }
 
 /// The record of the request that [`refund`] sends.
@@ -107,7 +109,7 @@ fn mismatch() -> Outcome {
 
 #[tokio::test(start_paused = true)]
 async fn a_refund_is_checked_again_under_the_same_key_if_the_order_has_changed() {
-    let outcomes = vec![order(0, &[]), mismatch(), order(0, &[goodwill()]), order(0, &[goodwill(), mine()])];
+    let outcomes = vec![order(0, &[]), mismatch(), order(0, &[other()]), order(0, &[other(), mine()])];
     let run = refund(Level::HIGHEST, None, outcomes).await;
     assert_eq!((run.versions(), &*run.code), (vec![Some(1), Some(2)], "done"));
     let [(first, _), (second, _)] = run.refunds()[..] else { unreachable!() };
@@ -151,7 +153,7 @@ async fn a_copy_that_is_recorded_after_the_read_makes_the_request_a_repeat() {
 
 #[tokio::test(start_paused = true)]
 async fn a_repeat_outlasts_the_mismatch_that_the_leader_remembers_of_an_earlier_attempt() {
-    let recorded = || order(0, &[goodwill(), mine()]);
+    let recorded = || order(0, &[other(), mine()]);
     let run = refund(Level::HIGHEST, None, vec![recorded(), mismatch(), recorded(), recorded()]).await;
     assert_eq!(run.code, "done");
 }

@@ -11,6 +11,7 @@ use kassa_contract::orders::{
 };
 use kassa_contract::request::ItemId;
 use kassa_contract::v1::{Declined, V1Op};
+use num_bigint::BigInt;
 use std::hash::{Hash, Hasher};
 
 // The model does not predict the texts of refusals.
@@ -24,6 +25,8 @@ pub struct Placed {
     /// The order that answers must show. A hold has no `expires_at` here if no answer has told its end.
     pub(super) order: Order,
     lines: Vec<LineState>,
+    /// For each refund, its units' parts of their lines' totals.
+    refund_values: Vec<Money>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,6 +52,7 @@ impl Placed {
         Self {
             order: Order { state: OrderState::Released, version: 1, ..Order::default() },
             lines: Vec::new(),
+            refund_values: Vec::new(),
         }
     }
 
@@ -95,7 +99,7 @@ impl Placed {
             let unshipped = if purchase.ship && line.stock { line.quantity } else { 0 };
             LineState { total, unshipped, ..LineState::default() }
         });
-        Some(Self { order, lines: lines.collect() })
+        Some(Self { order, lines: lines.collect(), refund_values: Vec::new() })
     }
 
     pub(super) fn is_from_wallet(&self) -> bool {
@@ -210,6 +214,7 @@ impl Placed {
         if asked.settled && credit > Money::ZERO {
             return Err(EXCEEDS_ORDER);
         }
+        after.refund_values.push(value);
         after.order.refunds.push(Refund {
             id: asked.id.clone(),
             amount,
@@ -330,13 +335,21 @@ impl Placed {
 
     /// Whether a pod may refuse this refund, because its default amount could pay too much. The simulator has no such check.
     pub(super) fn needs_amount(&self, asked: &RefundRequest) -> bool {
-        let Order { currency, discount, refunds, lines, .. } = &self.order;
-        let is_doubtful = currency.is_none() && *discount > Money::ZERO
-            || refunds.iter().any(|it| it.settled && it.lines.is_empty() && it.voided.is_none());
+        let Order { currency, discount, total, refunds, lines, .. } = &self.order;
+        let unshared_discount = if currency.is_none() { *discount } else { Money::ZERO };
+        let times = |a: Money, b: Money| BigInt::from(a.to_units()) * b.to_units();
+        let (mut is_in_doubt, mut is_short) = (unshared_discount > Money::ZERO, false);
+        for (refund, &value) in refunds.iter().zip(&self.refund_values) {
+            let stands = refund.voided.is_none();
+            let pays_less =
+                times(refund.amount, total.saturating_add(unshared_discount)) < times(value, *total);
+            is_in_doubt |= stands && refund.amount > value;
+            is_short |= !refund.lines.is_empty() && (!stands || pays_less);
+        }
         let refunded: u64 = self.lines.iter().map(|it| it.refunded).sum();
         let asked_units: u64 = self.refunded_lines(asked).iter().map(|(_, it)| it.quantity).sum();
         let leaves_units = refunded + asked_units < lines.iter().map(|it| it.quantity).sum();
-        asked.amount.is_none() && is_doubtful && leaves_units
+        asked.amount.is_none() && is_in_doubt && (leaves_units || is_short)
     }
 
     /// Why this order refuses an operation, if it does.

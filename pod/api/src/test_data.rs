@@ -8,17 +8,17 @@ use super::shop::Shop;
 use super::v1::Pod;
 use super::{REQUEST_WAIT, outcome};
 use kassa_books::Cluster;
-use kassa_contract::ledger::{Account, LedgerAnswer, LedgerOp};
+use kassa_contract::ledger::{Account, AccountId, LedgerAnswer, LedgerOp};
 use kassa_contract::request::batch_index;
 use kassa_protocols::ids::{Incarnation, Module, Shard};
 use kassa_runtime::Handle;
 use kassa_shop::batch::BATCHES;
 
 const MODULES: [(Module, &str); 2] = [(Module::Stock, "item"), (Module::Payment, "customer")];
-/// How many accounts of each shard are looked at: as many as a shard gives in one answer.
-const ACCOUNTS_MAX: u16 = 512;
 /// A shard lists its accounts in the order of their ids, and the digits come right after this character.
 const BEFORE_DIGITS: &str = "/";
+/// The character that comes right after the digits.
+const AFTER_DIGITS: &str = ":";
 
 /// Checks that the cluster may get a batch.
 ///
@@ -66,15 +66,24 @@ async fn has_batch(pod: &Pod) -> Result<bool, Problem> {
 }
 
 /// Looks for an account whose id a batch could cover. Skips the accounts of a batch that another request has loaded meanwhile.
+///
+/// Reads all ids that begin with a digit, since any number of barcodes or generated ids may sort before such an account.
 async fn numbered_account(pod: &Pod, module: Module) -> Result<Option<Account>, Problem> {
     let is_numbered =
         |it: &Account| batch_index(&it.id).is_some() && it.balance.incarnation() == Incarnation(0);
     for shard in 0..pod.shards() {
-        let op = LedgerOp::Accounts { after: Some(BEFORE_DIGITS.into()), limit: ACCOUNTS_MAX };
-        if let LedgerAnswer::Accounts { accounts, .. } = pod.ask(Shard::new(module, shard), op).await?
-            && let Some(account) = accounts.into_iter().find(is_numbered)
-        {
-            return Ok(Some(account));
+        let mut after = Some(AccountId::from(BEFORE_DIGITS));
+        while after.as_deref().is_some_and(|id| id < AFTER_DIGITS) {
+            let op = LedgerOp::Accounts { after, limit: u16::MAX };
+            let LedgerAnswer::Accounts { accounts, next, .. } =
+                pod.ask(Shard::new(module, shard), op).await?
+            else {
+                unreachable!("accounts were asked for")
+            };
+            if let Some(account) = accounts.into_iter().find(is_numbered) {
+                return Ok(Some(account));
+            }
+            after = next;
         }
     }
     Ok(None)

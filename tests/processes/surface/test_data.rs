@@ -4,8 +4,9 @@ use crate::surface::first_minutes::{demo, trial};
 use crate::surface::shop::{SMALL, credit, done, sell};
 use crate::surface::up::start;
 use kassa_testkit::{
-    Ended, Plan, Process, ask, eventually_some, field, good, kassa, ports_of_up, put, run, scratch,
+    Ended, Plan, Process, ask, eventually_some, exchange, field, good, kassa, ports_of_up, put, run, scratch,
 };
+use serde_json::json;
 use std::process::Command;
 
 const VARIABLE: &str = "KASSA_ALLOW_TEST_DATA";
@@ -61,6 +62,20 @@ fn the_commands_refuse_a_shop_unless_their_variable_is_true() {
     run(tool(port, VERIFY).env(VARIABLE, "yes")).expect(2, "is not true or false");
     passes(tool(port, VERIFY).env(VARIABLE, "true"));
     passes(tool(port, &format!("{BENCH} --count=20")).env(VARIABLE, "true"));
+}
+
+#[test]
+fn an_item_with_a_hexadecimal_id_is_a_shops_if_it_has_a_name_or_a_named_price() {
+    let sku = "3f2b8c1e9d4a4f6b8e7c5a1d2b3c4e5f";
+    for sign in [r#"{"name":"Lamp"}"#, r#"{"prices":{"EUR":"50"}}"#] {
+        let dir = scratch();
+        let pods = Plan::new(dir.path(), 1, &SMALL).start_all();
+        let port = pods[0].http;
+        put(port, &format!("items/{sku}"), r#"{"price":"7"}"#);
+        passes(&mut tool(port, VERIFY));
+        put(port, &format!("items/{sku}"), sign);
+        run(&mut tool(port, VERIFY)).expect(3, sku);
+    }
 }
 
 /// The first page of a list ends after 64 shards.
@@ -143,6 +158,40 @@ fn a_first_batch_is_refused_where_an_account_has_a_number_unless_the_key_allows_
         let _pods = plan.start_all();
         good(port, "POST", BATCHES[1]);
         assert_eq!(credit(port, "8"), "5");
+    }
+}
+
+/// Fills more than one page of the only shard with ids that sort before `42`.
+fn add_barcodes(port: u16, list: &str, first_digit: u8) {
+    for page in 0..5 {
+        let row = |number| {
+            let id = format!("{first_digit}{:012}", page * 128 + number);
+            if list == "items" { json!({"sku": id, "price": "1"}) } else { json!({"id": id}) }
+        };
+        let rows: Vec<_> = (0..128).map(row).collect();
+        let head = format!("POST /v1/{list} HTTP/1.1\r\nHost: localhost\r\n");
+        let answer = exchange(port, &head, json!({"rows": rows}).to_string().as_bytes());
+        assert!(answer.contains(r#""refused":[]"#), "{answer}");
+    }
+}
+
+#[test]
+fn no_number_of_other_ids_hides_a_numbered_account_from_a_first_batch() {
+    for (list, first_digit, numbered) in [
+        ("items", 0, Some(r#"{"price":"7"}"#)),
+        ("items", 4, Some(r#"{"price":"7"}"#)),
+        ("customers", 1, Some("{}")),
+        ("items", 0, None),
+    ] {
+        let dir = scratch();
+        let pods = Plan::new(dir.path(), 1, &["--set=cluster.shards=1"]).start_all();
+        let port = pods[0].http;
+        add_barcodes(port, list, first_digit);
+        if let Some(body) = numbered {
+            put(port, &format!("{list}/42"), body);
+        }
+        let (status, answer) = ask(port, "POST", BATCHES[0]).unwrap();
+        assert_eq!(status, if numbered.is_some() { 409 } else { 200 }, "{list} {first_digit}: {answer}");
     }
 }
 

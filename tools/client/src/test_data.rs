@@ -11,6 +11,7 @@ use kassa_contract::text::escape;
 use kassa_terminal::fail::{self, Failure};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
 
 /// The variable of the pods' key `allow_test_data`. Commands read it too.
 pub const VARIABLE: &str = "KASSA_ALLOW_TEST_DATA";
@@ -25,8 +26,10 @@ pub fn bench_id(run: u32, number: &str) -> String {
 /// Who has chosen an id, as far as its form tells.
 #[derive(Debug, PartialEq, Eq)]
 enum Chooser {
-    /// `bench`, the demo, or a route for carts that generates ids.
+    /// `bench` or the demo.
     Kassa,
+    /// A route for carts that generates ids, or a shop whose own ids are UUIDs without hyphens.
+    RouteOrShop,
     /// A batch, if one covers this number, and otherwise the shop.
     BatchOrShop(u64),
     Shop,
@@ -38,8 +41,10 @@ fn chooser(id: &str) -> Chooser {
     };
     let of_bench = id.strip_prefix("bench-").and_then(|rest| rest.split_once('-'));
     let is_of_bench = of_bench.is_some_and(|(run, number)| is_hex(run, 8) && batch_index(number).is_some());
-    if is_of_bench || id.ends_with(" (demo)") || is_hex(id, 32) {
+    if is_of_bench || id.ends_with(" (demo)") {
         Chooser::Kassa
+    } else if is_hex(id, 32) {
+        Chooser::RouteOrShop
     } else {
         batch_index(id).map_or(Chooser::Shop, Chooser::BatchOrShop)
     }
@@ -88,6 +93,10 @@ struct Page<T> {
 struct Account {
     #[serde(alias = "sku")]
     id: String,
+    name: Option<String>,
+    /// An item's prices in named currencies.
+    #[serde(default)]
+    prices: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]
@@ -105,11 +114,13 @@ impl Reader {
         // In a cluster with many shards, a page may be short or empty and still not be the last.
         while let Some(Page::<Account> { data, cursor }) = self.page(path).await? {
             seen += data.len();
-            for Account { id } in data {
+            for Account { id, name, prices } in data {
                 match chooser(&id) {
                     Chooser::Kassa => {}
+                    // The routes for carts give an item neither a name nor a named price.
+                    Chooser::RouteOrShop if name.is_none() && prices.is_empty() => {}
                     Chooser::BatchOrShop(number) => highest = highest.max(Some(number)),
-                    Chooser::Shop => return Ok(Some(id)),
+                    Chooser::RouteOrShop | Chooser::Shop => return Ok(Some(id)),
                 }
             }
             let Some(cursor) = cursor.filter(|_| seen < PAGE_ROWS) else { break };
@@ -132,7 +143,7 @@ impl Reader {
             && entries.is_some_and(|page| !page.data.iter().any(says_created)))
     }
 
-    /// Gives `None` if the cluster has no `/v1`, because its release or its level is too old, or it keeps no ledger.
+    /// Gives `None` if the cluster has no `/v1`, because its level is too low or it keeps no ledger.
     async fn page<T: DeserializeOwned>(&mut self, path: String) -> Result<Option<Page<T>>, String> {
         let request = Request::get(path);
         let failed = |why| format!("cannot tell whether this is a test cluster: GET {}: {why}", request.path);
@@ -153,9 +164,10 @@ mod tests {
     #[test]
     fn ids_that_only_resemble_kassas_own_are_a_shops() {
         let generated = "0123456789abcdef".repeat(2);
-        for id in [&bench_id(7, "999999"), "Jam (demo)", &generated] {
+        for id in [&bench_id(7, "999999"), "Jam (demo)"] {
             assert_eq!(chooser(id), Chooser::Kassa, "{id}");
         }
+        assert_eq!(chooser(&generated), Chooser::RouteOrShop);
         assert_eq!(chooser("17"), Chooser::BatchOrShop(17));
         let (short, capitals) = (&generated[1..], &generated.to_uppercase());
         for id in ["bench-oak-2", "bench-00000007-oak", "demo-1", "017", "4006381333931", short, capitals] {

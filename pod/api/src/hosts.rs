@@ -22,22 +22,38 @@ impl Hosts {
     /// Whether `name`, which has no port, is an IP address, `localhost`, or one of the cluster's names.
     #[must_use]
     pub fn is_own(&self, name: &str) -> bool {
-        let mut names = self.0.iter().map(String::as_str).chain(["localhost"]);
+        let (name, mut names) = (relative(name), self.0.iter().map(String::as_str).chain(["localhost"]));
         name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-            || names.any(|own| own.eq_ignore_ascii_case(name))
+            || names.any(|own| relative(own).eq_ignore_ascii_case(name))
     }
 
     /// Like [`Self::is_own`], and also true for names that only a private network can give out. Shops reach their port by such
     /// names: that of a service of compose or Kubernetes, or that of an upstream of nginx.
     pub(crate) fn is_own_or_private(&self, name: &str) -> bool {
-        // A final dot only keeps a resolver from trying its search domains.
-        let relative = name.strip_suffix('.').unwrap_or(name);
+        let relative = relative(name);
         let ends_in = |suffix: &&str| {
             let end = relative.get(relative.len().saturating_sub(suffix.len())..);
             end.is_some_and(|end| end.eq_ignore_ascii_case(suffix))
         };
+        // A single label with a final dot is no private name, but a top-level domain.
         !name.contains('.') || self.is_own(name) || PRIVATE_SUFFIXES.iter().any(ends_in)
     }
+}
+
+/// The name without its final dot, which only keeps a resolver from trying its search domains.
+fn relative(name: &str) -> &str {
+    name.strip_suffix('.').unwrap_or(name)
+}
+
+/// Whether a client can reach a host by `name`, and so may send that name in `Host`.
+#[must_use]
+pub fn can_match(name: &str) -> bool {
+    let name = relative(name);
+    // The limits of DNS (RFC 1035, section 2.3.4).
+    let fits_dns = name.len() <= 253 && name.split('.').all(|label| (1..=63).contains(&label.len()));
+    // A browser takes a name that ends in a number for an IPv4 address, and sends all four parts of that.
+    let ends_in_number = name.rsplit('.').take(1).flat_map(str::bytes).all(|byte| byte.is_ascii_digit());
+    fits_dns && (!ends_in_number || name.parse::<IpAddr>().is_ok())
 }
 
 /// Says why a request with `name` in `Host` is refused, and what helps.

@@ -1,7 +1,7 @@
 //! Without tokens, the shops' port refuses the `Host` of a web page that uses DNS rebinding, also behind nginx.
 
 use super::kept_shop::balance;
-use kassa_testkit::{Up, exchange, kassa, printed, put, scratch};
+use kassa_testkit::{Up, exchange, kassa, printed, put, run, scratch};
 
 const REFUSED: [&str; 8] = [
     "site.example:7900",
@@ -13,7 +13,7 @@ const REFUSED: [&str; 8] = [
     "site.notlocal",
     "a.shop.example",
 ];
-const ACCEPTED: [&str; 13] = [
+const ACCEPTED: [&str; 17] = [
     "127.0.0.1:7900",
     "[::1]:7900",
     "localhost",
@@ -28,6 +28,10 @@ const ACCEPTED: [&str; 13] = [
     "nginx.kassa.svc",
     "nginx.kassa.svc.cluster.local.",
     "Shop.example:443",
+    "shop.example.:443",
+    "localhost.",
+    "rooted.example",
+    "rooted.example.",
 ];
 
 fn status(port: u16, path: &str, host: &str, more: &str) -> String {
@@ -39,7 +43,7 @@ fn without_tokens_only_own_and_private_names_reach_the_shop() {
     let dir = scratch();
     let data = dir.path().join("data");
     let mut command = Up::command(&data, &["--pods=1"]);
-    command.env("KASSA_CLUSTER_SHARDS", "2").env("KASSA_API_HOSTS", "shop.example");
+    command.env("KASSA_CLUSTER_SHARDS", "2").env("KASSA_API_HOSTS", "shop.example,rooted.example.");
     let up = Up::start_with(command, &data);
     put(up.shop, "customers/anna", "{}");
     for port in [up.port, up.shop] {
@@ -65,6 +69,18 @@ fn without_tokens_only_own_and_private_names_reach_the_shop() {
         assert!(answer.contains(r#"add \"site.example\" to `api.hosts`"#), "{answer}");
     }
     assert_eq!(balance(up.port, "anna"), "0");
+}
+
+#[test]
+fn an_entry_that_can_match_no_host_is_an_error() {
+    let dir = scratch();
+    let file = dir.path().join("kassa.toml");
+    let with = |hosts: &str| {
+        std::fs::write(&file, format!("api.hosts = {hosts:?}")).unwrap();
+        run(kassa().args(["serve", "--print-config", "--config"]).arg(&file))
+    };
+    with(".ts.net").expect(2, r#"matches no host, ".ts.net": list each name in full"#);
+    assert_eq!(with("shop.ts.net").code, Some(0));
 }
 
 #[test]

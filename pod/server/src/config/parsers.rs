@@ -2,6 +2,7 @@
 
 pub use kassa_startup::parsers::{address, millis, number, path, seconds};
 
+use kassa_api::hosts;
 use kassa_contract::zone::Zone;
 use kassa_fabric::formed::ClusterId;
 use kassa_protocols::ids::PodId;
@@ -35,15 +36,20 @@ pub(super) fn cluster_id(text: &str) -> Result<ClusterId, &'static str> {
     id.map(ClusterId).ok_or("is not a cluster's id of 32 hexadecimal digits")
 }
 
-pub fn names(text: &str) -> Result<String, &'static str> {
-    let is_name =
-        |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
-    let all = text.split(',').map(str::trim).all(is_name);
-    if all {
-        Ok(text.to_owned())
-    } else {
-        Err("is not a text of host names without ports, such as \"kassa.example,ops.example\"")
+pub fn names(text: &str) -> Result<String, String> {
+    for name in text.split(',').map(str::trim) {
+        // `*` passes here, so that a pattern gets the advice below.
+        if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || "-._*".contains(c)) {
+            return Err(
+                "is not a text of host names without ports, such as \"kassa.example,ops.example\"".to_owned()
+            );
+        } else if name.contains('*') || !hosts::can_match(name) {
+            return Err(format!(
+                "has an entry that matches no host, \"{name}\": list each name in full, such as \"kassa.example,ops.example\""
+            ));
+        }
     }
+    Ok(text.to_owned())
 }
 
 /// Parses the name of a Kubernetes object (RFC 1123).

@@ -84,6 +84,45 @@ fn a_wrong_name_of_a_zone_is_refused() {
 }
 
 #[test]
+fn a_host_name_that_can_match_nothing_is_refused() {
+    let with = |name: &str| read(WHOLE, &[("KASSA_API_HOSTS", &format!("ops.example, {name}"))], &[]);
+    let (label, name) = (|bytes| "a".repeat(bytes) + ".net", |labels| "a.".repeat(labels) + "net");
+    for name in [
+        "shop.ts.net",
+        "Shop.ts.net.",
+        "first_pods",
+        "7.example",
+        "pod-7",
+        "10.0.0.7",
+        &label(63),
+        &name(125),
+    ] {
+        assert!(with(name).unwrap().hosts().iter().any(|it| it == name), "{name}");
+    }
+    for name in [
+        ".ts.net",
+        "*.ts.net",
+        "*",
+        ".",
+        "ts..net",
+        "ts.net..",
+        "10.0.0.",
+        "10.0.0.256",
+        "8100",
+        &label(64),
+        &name(126),
+    ] {
+        let why = with(name).unwrap_err().to_string();
+        assert!(why.contains(&format!("matches no host, \"{name}\": list each name in full")), "{why}");
+    }
+    for name in
+        ["", "shop.example:80", "https://shop.example", "10.0.0.0/8", "a.example b.example", "bücher.example"]
+    {
+        assert!(with(name).unwrap_err().to_string().contains("is not a text of host names"), "{name}");
+    }
+}
+
+#[test]
 fn what_is_wrong_is_told_with_its_line() {
     refused(
         "pod = 1\n\n[timing]\nhartbeat_ms = 5\n",

@@ -171,10 +171,24 @@ mod tests {
             let headers = [(HOST, host)].into_iter().chain(origin.map(|origin| (ORIGIN, origin)));
             guard.check_sender(&headers.map(|(name, value)| (name, value.parse().unwrap())).collect()).is_ok()
         };
-        for host in ["127.0.0.1:8100", "[::1]:8100", "localhost", "Kassa.example:80"] {
+        for host in [
+            "127.0.0.1:8100",
+            "[::1]:8100",
+            "localhost",
+            "localhost.",
+            "Kassa.example:80",
+            "kassa.example.:80",
+        ] {
             assert!(admits(host, None) && admits(host, Some(&format!("https://{host}"))), "{host}");
         }
-        for host in ["", "evil.example", "127.0.0.1.evil.example", "localhost.evil.example:8100"] {
+        for host in [
+            "",
+            ".",
+            "kassa.example..",
+            "evil.example",
+            "127.0.0.1.evil.example",
+            "localhost.evil.example:8100",
+        ] {
             assert!(!admits(host, None) && !admits(host, Some(&format!("http://{host}"))), "{host}");
         }
         for origin in

@@ -1,7 +1,7 @@
 """Reads the operations and types of `/v1` from the OpenAPI document, in a form that suits both languages.
 
-A general generator would keep what the document says for the sake of older releases: its names, and optional fields in
-answers. Such a generator would also know neither lists nor bulk calls.
+A general generator would keep the document's names, and take the fields of answers that may be null for optional. Such a
+generator would also know neither lists nor bulk calls.
 """
 
 from dataclasses import dataclass, field, replace

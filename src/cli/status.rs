@@ -153,6 +153,7 @@ mod tests {
     use super::*;
     use kassa_client::http::Broken;
     use kassa_client::status::NoStatus;
+    use kassa_contract::level::Build;
 
     pub(super) fn shard(committed: u64, leader: Option<u8>, behind: bool) -> ShardStatus {
         ShardStatus {
@@ -170,7 +171,8 @@ mod tests {
     }
 
     pub(super) fn pod(pod: u8, shards: Vec<ShardStatus>) -> Status {
-        Status { pod, shards, ..Status::default() }
+        let build = Build { version: "1.2.3".to_owned(), commit: "abc".to_owned(), ..Build::default() };
+        Status { pod, shards, build, ..Status::default() }
     }
 
     /// A survey in which all `pods` have answered. With `silent`, one more address has failed with that error.

@@ -33,12 +33,12 @@ pub enum Cursor {
     },
     /// A place in a customer's list of orders: the first order of the next page.
     Orders(Ref),
-    /// A place in a search of all orders: the last order that the search has looked at.
+    /// Like `SearchWithOptions`, with the default options. Only read, in the cursors that earlier releases gave out.
     Search {
         filter: OrderFilter,
         after: SortKey,
     },
-    /// Like `Search`, for a search that needs cluster level 4.
+    /// A place in a search of all orders: the last order that the search has looked at.
     SearchWithOptions {
         search: OrderSearch,
         after: SortKey,
@@ -99,9 +99,6 @@ impl Cursor {
 
     /// Encodes the cursor with its anchors, which identify the last entry read in each ledger. `anchors` has one element for
     /// each position in the cursor, or is empty.
-    ///
-    /// The anchors follow the bytes that release 0.2.0 writes for a cursor. A pod of 0.2.0 ignores the extra bytes, so a
-    /// client may ask old and new pods in turn.
     pub(super) fn encode_with(&self, anchors: &[Option<Anchor>]) -> String {
         let mut bytes = postcard::to_allocvec(self).expect("a cursor serializes");
         if anchors.iter().any(Option::is_some) {
@@ -169,16 +166,11 @@ mod tests {
     }
 
     #[test]
-    fn old_and_new_pods_read_each_others_cursors() {
+    fn a_cursor_is_read_with_and_without_anchors() {
         let (cursor, anchors) = anchored(vec![(7, Position(300)), (0, Position(0))]);
         let text = cursor.encode_with(&anchors);
         assert_eq!(Cursor::decode_with_anchors(&text), Ok((cursor.clone(), anchors)));
-        assert_eq!(Cursor::decode_with_anchors(&cursor.encode()), Ok((cursor.clone(), vec![None; 2])));
-
-        // Decode as release 0.2.0 does, which must ignore the appended anchors.
-        let bytes = URL_SAFE_NO_PAD.decode(text).unwrap();
-        let (body, sum) = bytes.split_last_chunk().unwrap();
-        assert_eq!((checksum(body), postcard::from_bytes(body)), (*sum, Ok(cursor)));
+        assert_eq!(Cursor::decode_with_anchors(&cursor.encode()), Ok((cursor, vec![None; 2])));
     }
 
     #[test]

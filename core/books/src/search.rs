@@ -9,7 +9,6 @@ use futures_util::future::try_join_all;
 use futures_util::stream::{FuturesUnordered, TryStreamExt};
 use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::{Account, LedgerAnswer, LedgerOp};
-use kassa_contract::level::Level;
 use kassa_contract::orders::{Order, Ref};
 use kassa_contract::search::{OrderSearch, SortKey};
 use kassa_protocols::ids::{Module, Shard};
@@ -61,7 +60,7 @@ pub async fn find_orders(
         data.extend(Some(order).filter(|order| search.matches(order)));
     }
     let has_more = !merged.is_empty() || shards.iter().any(|shard| !shard.keys.is_empty());
-    let cursor = has_more.then(|| cursor_at(search, after).encode());
+    let cursor = has_more.then(|| Cursor::SearchWithOptions { search, after }.encode());
     Ok(Page { data, cursor, truncated: shards.iter().any(|shard| shard.truncated) })
 }
 
@@ -80,15 +79,6 @@ fn start(asked: &OrderSearch, cursor: Option<&str>) -> Result<(OrderSearch, Sort
         Ok((search, after))
     } else {
         Err(Error::BadCursor)
-    }
-}
-
-/// A search that pods of 0.3.0 can serve gets a cursor that they can read.
-fn cursor_at(search: OrderSearch, after: SortKey) -> Cursor {
-    if search.level() < Level::CORRECTIONS {
-        Cursor::Search { filter: search.filter, after }
-    } else {
-        Cursor::SearchWithOptions { search, after }
     }
 }
 

@@ -1,7 +1,4 @@
 //! Accounts, orders, entries and events as JSON. Money is a decimal string, and every field is always there.
-//!
-//! Older pods lack the fields of cluster levels 3 and 4, so the schemas do not mark those fields as required. A generated client
-//! then also works during a rolling upgrade.
 
 mod accounts;
 mod entries;

@@ -85,20 +85,13 @@ impl fmt::Display for Level {
 }
 
 /// The program that a pod runs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Build {
     pub version: String,
     /// The abbreviated commit that the program was built from, or `unknown`.
     pub commit: String,
     /// The highest cluster level that the program supports.
     pub level_max: Level,
-}
-
-impl Default for Build {
-    /// Release 0.1.0, which is the only one that joins a cluster without reporting its build.
-    fn default() -> Self {
-        Self { version: "0.1.0".to_owned(), commit: "502ec2a".to_owned(), level_max: Level::FIRST }
-    }
 }
 
 impl fmt::Display for Build {

@@ -21,13 +21,11 @@ pub struct Status {
     /// The pods that this pod considers too slow to keep up.
     pub lagging: Vec<u8>,
     /// An operator has moved the leaders off this pod.
-    #[serde(default)]
     pub drained: bool,
     /// The reasons why this pod should get no clients. Empty once the pod has caught up, until it begins to stop.
     pub not_ready: Vec<String>,
     pub peers: Vec<PeerStatus>,
     /// Peers that have been silent for seconds, even if their links are still up. The event loop sets this field.
-    #[serde(default)]
     pub unheard: Vec<u8>,
     pub shards: Vec<ShardStatus>,
     /// The number of client requests in progress on this pod.
@@ -38,41 +36,29 @@ pub struct Status {
     /// Checkouts committed by this pod as coordinator since it started.
     pub committed: u64,
     /// Locks held by the optional blocking two-phase commit. All zero if that protocol is not in use.
-    #[serde(default)]
     pub locks: Locks,
     /// The number of quorum reads that this pod has completed since it started.
     pub reads_settled: u64,
     /// Messages, syncs and bytes so far. The event loop counts them; the node leaves them at 0.
-    #[serde(default)]
     pub cost: Cost,
     /// Pods whose disks were replaced.
-    #[serde(default)]
     pub disks: Vec<DiskStatus>,
     /// Pods with an empty disk that are waiting to be refilled.
-    #[serde(default)]
     pub waiting: Vec<WaitingStatus>,
     /// Pods that this pod permanently refuses to talk to. This field is set outside the node's state machine.
-    #[serde(default)]
     pub refused: Vec<RefusedStatus>,
     /// The cluster's target size, and the shard moves that remain to reach it.
-    #[serde(default)]
     pub plan: PlanStatus,
     /// The TLS certificate that identifies this pod to its peers. This field is set outside the node's state machine.
-    #[serde(default)]
     pub certificate: Option<Certificate>,
     /// The program that the pod runs. The event loop fills it in.
-    #[serde(default)]
     pub build: Build,
     /// The cluster's level, as far as this pod knows.
-    #[serde(default)]
     pub level: Level,
     /// The level that a build must support to open this pod's disk. `kassa upgrade` raises it before the cluster's.
-    #[serde(default)]
     pub disk_level: Level,
     /// The time that the last backup has reached, in milliseconds since 1970.
-    #[serde(default)]
     pub backup_ms: Option<u64>,
-    #[serde(default)]
     pub zones: ZoneStatus,
     /// The shards that can never get a leader again, unless a lost disk returns.
     #[serde(default)]
@@ -96,14 +82,12 @@ pub struct PlanStatus {
     /// How many shards each pod holds or is about to.
     pub held: std::collections::BTreeMap<u8, u16>,
     /// The replicas that are on their way to another pod now.
-    #[serde(default)]
     pub moves: Vec<Move>,
     /// The voting pods of the cluster group, which is the shard that stores this plan.
     pub deciding: Vec<u8>,
     /// How many replica moves are not finished yet. Only the leader of the cluster group reports this.
     pub left_to_move: Option<u16>,
-    /// The shards of each module. Zero from a pod of release 0.1.0.
-    #[serde(default)]
+    /// The shards of each module.
     pub shards: u16,
 }
 
@@ -261,7 +245,6 @@ pub struct Locks {
 
 /// Counters of a pod's network and disk work since it started. Messages to itself are not counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Cost {
     /// Frames sent. A frame carries the messages for one peer from one turn of the event loop.
     pub frames: u64,
@@ -357,7 +340,6 @@ pub struct ShardStatus {
     pub joint: Option<(Vec<u8>, Vec<u8>)>,
     pub leader: Option<u8>,
     /// Whether the replica here has not caught up with its leader.
-    #[serde(default)]
     pub behind: bool,
     pub ballot: String,
     /// The position applied here, and the newest this pod knows to be committed.

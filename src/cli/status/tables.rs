@@ -145,8 +145,8 @@ mod tests {
             Some(Broken::Refused),
         );
         expect![[r#"
-            pod  operators  state   build            links   payment  stock         requests  unfinished  sold
-            0    http://x   ready   0.1.0 (502ec2a)  0 of 0  -        leads 2 of 2         0           0     0
+            pod  operators  state   build        links   payment  stock         requests  unfinished  sold
+            0    http://x   ready   1.2.3 (abc)  0 of 0  -        leads 2 of 2         0           0     0
             ?    http://y   silent"#]]
         .assert_eq(&pods(&all));
         expect![[r#"

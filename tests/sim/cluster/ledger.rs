@@ -190,7 +190,8 @@ impl World {
 
         let (events, mut mirror) = (self.seen.events.take(), Mirror::default());
         for (shard, entry) in &events {
-            let event = serde_json::to_value(shapes::Event::of(*shard, entry)).expect("an event is JSON");
+            let event =
+                serde_json::to_value(shapes::Event::of(*shard, entry, "", None)).expect("an event is JSON");
             mirror.apply(serde_json::from_value(event).expect("the feed has only events"));
         }
         (self.counts.feed_events, self.counts.audits) =

@@ -32,19 +32,15 @@ pub struct Item {
     /// How many ledger entries the item has.
     pub version: u64,
     /// Units that are paid for, and wait to be shipped.
-    #[schema(required = false)]
     pub committed: u64,
     /// The prices in named currencies, by their codes.
-    #[schema(required = false, value_type = BTreeMap<String, Decimal>, inline)]
+    #[schema(value_type = BTreeMap<String, Decimal>, inline)]
     pub prices: BTreeMap<String, String>,
     /// Whether the item was ever given a `price`. If not, `price` shows 0, and is never charged.
-    #[schema(required = false)]
     pub has_price: bool,
     /// Whether the item accepts new purchases.
-    #[schema(required = false)]
     pub for_sale: bool,
     /// The units at each named location.
-    #[schema(required = false)]
     pub locations: BTreeMap<String, Location>,
     /// A name for people to read.
     pub name: Option<String>,
@@ -71,7 +67,7 @@ pub struct Customer {
     /// How many ledger entries the customer has.
     pub version: u64,
     /// The wallet's money in named currencies, by their codes.
-    #[schema(required = false, value_type = BTreeMap<String, Decimal>, inline)]
+    #[schema(value_type = BTreeMap<String, Decimal>, inline)]
     pub balances: BTreeMap<String, String>,
 }
 

@@ -25,17 +25,17 @@ pub struct Event {
     datacontenttype: &'static str,
     /// Names the history in which the event was read. A restore or a recovery begins another history, which may use an account's
     /// versions again.
-    // Pods of 0.2.0 leave this field out, so a generated client must not require it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    history: Option<String>,
+    history: String,
     data: Entry,
 }
 
 impl Event {
     /// Converts a ledger entry to an event. Returns `None` for an internal entry, which only backups need.
+    ///
+    /// The event's `history` is a hash of the cluster's id and of `last_fork`, the number (epoch) that the ledger got at its last
+    /// restore or recovery.
     #[must_use]
-    pub fn of(shard: Shard, entry: &ledger::Entry) -> Option<Self> {
+    pub fn of(shard: Shard, entry: &ledger::Entry, cluster_id: &str, last_fork: Option<u64>) -> Option<Self> {
         let data = Entry::of(entry)?;
         // The id of an account's event does not depend on the shard, so the id stays the same if the number of shards
         // changes.
@@ -47,6 +47,7 @@ impl Event {
             let account = data.account.as_ref()?;
             (format!("{}s/{}", account.r#type, account.id), format!("{} {}", data.version?, entry.time.0))
         };
+        let history = xxh3_64(format!("{cluster_id} {}", last_fork.unwrap_or_default()).as_bytes());
         Some(Self {
             specversion: "1.0",
             id: format!("{:032x}", xxh3_128(format!("{unique} {subject}").as_bytes())),
@@ -55,16 +56,8 @@ impl Event {
             subject,
             time: data.time.clone(),
             datacontenttype: "application/json",
-            history: None,
+            history: format!("{history:016x}"),
             data,
         })
-    }
-
-    /// Sets `history`, by which clients tell events before and after a restore or recovery apart. The value is a hash of the
-    /// cluster's id and of `fork`, the number (epoch) that the ledger got at its last restore or recovery.
-    #[must_use]
-    pub fn in_history(self, cluster_id: &str, fork: Option<u64>) -> Self {
-        let name = xxh3_64(format!("{cluster_id} {}", fork.unwrap_or_default()).as_bytes());
-        Self { history: Some(format!("{name:016x}")), ..self }
     }
 }

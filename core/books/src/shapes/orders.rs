@@ -48,31 +48,26 @@ pub struct Order {
     /// The currency of all amounts of the order, or `null` for the unnamed currency.
     pub currency: Option<String>,
     /// The sum of the lines' taxes.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub tax: Decimal,
-    #[schema(required = false)]
     pub tax_included: bool,
     /// The part of the total that the wallet pays.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub wallet_amount: Decimal,
     /// The part of the total that the provider takes.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub external_amount: Decimal,
     /// Whether paid units stay on hand until they are shipped.
-    #[schema(required = false)]
     pub ship: bool,
     /// `open`, `partial`, `shipped` or `cancelled`. It is `null` without `ship`, and until the order is paid.
     pub fulfilment: Option<&'static str>,
-    #[schema(required = false)]
     pub shipments: Vec<Shipment>,
     /// The id of the hold that this order has taken over.
     pub replaces: Option<String>,
     /// The id of the order that has taken this hold over.
     pub replaced_by: Option<String>,
-    #[schema(required = false)]
     pub metadata: BTreeMap<String, String>,
     /// The shipments whose parcels never left. They are not in `shipments`.
-    #[schema(required = false)]
     pub voided_shipments: Vec<VoidedShipment>,
 }
 
@@ -86,22 +81,20 @@ pub struct OrderLine {
     /// How many units of this line are refunded, including cancelled units.
     pub refunded: u64,
     /// The line's own discount, without its share of the order's.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub discount: Decimal,
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub tax: Decimal,
     /// What the line costs, after its share of the order's discount. An order without a currency does not divide its
     /// discount among its lines, so their totals can add up to more than the order's total.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub total: Decimal,
     /// Where the units were taken, or `null` for the unnamed location.
     pub location: Option<String>,
     pub limit: Option<u64>,
     /// How many units have left in shipments.
-    #[schema(required = false)]
     pub shipped: u64,
     /// How many units were refunded with `unshipped`.
-    #[schema(required = false)]
     pub cancelled: u64,
 }
 
@@ -115,19 +108,18 @@ pub struct Refund {
     pub time: String,
     pub lines: Vec<RefundedLine>,
     /// The tax that `amount` contains.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub tax: Decimal,
     /// The part of `amount` that went to the wallet.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub wallet_amount: Decimal,
     /// The part of `amount` that the shop has to pay back through the provider.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub external_amount: Decimal,
     /// Whether the refund has cancelled units before they were shipped.
-    #[schema(required = false)]
     pub unshipped: bool,
     /// The part of `amount` that the provider had already given back, as for a chargeback. Do not pay it again.
-    #[schema(value_type = String, required = false, format = "money")]
+    #[schema(value_type = String, format = "money")]
     pub settled_amount: Decimal,
     /// The provider's id of a settled refund or of its dispute.
     pub reference: Option<String>,

@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 /// Declares two structs with the same fields: `$body` for a single request, and `$row` for use within a bulk request. `$row`
 /// also has fields of its own, such as the ids that a single request has in its path.
 ///
-/// The block `level 3` lists the fields that need cluster level 3 or higher. Release 0.2.0 does not know them.
+/// The block `level 3` lists the fields that need cluster level 3 or higher.
 macro_rules! with_row {
     (
         $(#[$doc:meta])* $body:ident { $($(#[$about:meta])* $field:ident: $type:ty,)* }
@@ -70,19 +70,16 @@ pub trait Body: DeserializeOwned + ToSchema {
     const IS_PURCHASE: bool = false;
 
     /// Whether the body has a field that needs cluster level 3, even if the field is set to its default value.
-    ///
-    /// Pods of release 0.2.0 reject such a field as unknown, whatever its value. If newer pods accepted the default value,
-    /// the same request would succeed or fail during a rolling upgrade, depending on the pod that takes it.
     fn needs_level_3(&self) -> bool {
         false
     }
 
-    /// Likewise for cluster level 4, whose fields release 0.3.0 rejects.
+    /// Likewise for cluster level 4.
     fn needs_level_4(&self) -> bool {
         false
     }
 
-    /// The lowest cluster level at which all pods accept the body.
+    /// The lowest cluster level that accepts the body.
     fn level(&self) -> Level {
         if self.needs_level_4() {
             Level::CORRECTIONS

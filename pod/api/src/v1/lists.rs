@@ -253,10 +253,10 @@ async fn events(pod: &Pod, cluster_id: &str, query: Query) -> Result<List<Event>
     let start = query.cursor.map(Start::Cursor).or(query.from).unwrap_or(Start::Beginning);
     let is_filtered = !query.types.is_empty();
     let event = |shard, head: &Head, entry| {
-        let event = Event::of(shard, &entry)?;
+        let event = Event::of(shard, &entry, cluster_id, head.fork())?;
         let is_wanted =
             !is_filtered || query.types.iter().any(|pattern| event::matches(pattern, &event.r#type));
-        is_wanted.then(|| event.in_history(cluster_id, head.fork()))
+        is_wanted.then_some(event)
     };
     let page =
         feed::page_in(pod, &start, query.part, query.limit, &View { event: &event, is_filtered }).await?;

@@ -86,16 +86,16 @@ struct SalesRow {
     #[schema(format = "money")]
     external_refunds: String,
     /// The refunds of any day that were voided on this day. Subtract this amount from `refunds`.
-    #[schema(required = false, format = "money")]
+    #[schema(format = "money")]
     voided_refunds: String,
     /// The tax that `voided_refunds` contains.
-    #[schema(required = false, format = "money")]
+    #[schema(format = "money")]
     voided_tax: String,
     /// The part of `voided_refunds` that was taken back from wallets.
-    #[schema(required = false, format = "money")]
+    #[schema(format = "money")]
     voided_wallet_refunds: String,
     /// The part of `voided_refunds` that payment providers have failed to pay, or have reversed.
-    #[schema(required = false, format = "money")]
+    #[schema(format = "money")]
     voided_external_refunds: String,
 }
 

@@ -22,7 +22,7 @@ pub async fn answer(pod: &Pod, wanted: &OrderSearch, paging: &Query) -> Result<L
     Ok(List { truncated: page.truncated, ..List::new(page.data.into_iter().map(Order::from), page.cursor) })
 }
 
-/// Also returns the cluster level that the parameters need. Release 0.3.0 rejects `order` even with its default value.
+/// Also returns the cluster level that the parameters need. As with the fields of a body, `order` counts even with its default value.
 pub fn parse(text: &str) -> Result<(OrderSearch, Query, Level), Problem> {
     let (mut wanted, mut paging) = (OrderSearch::default(), Query::first_page());
     let names = query::for_each(text, PARAMETERS, &[], &mut |name, value| match name {

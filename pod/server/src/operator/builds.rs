@@ -59,19 +59,19 @@ mod tests {
 
     #[test]
     fn an_upgrade_is_suggested_only_when_every_pod_supports_it() {
-        let new = Build { version: "0.2.0".to_owned(), commit: "abc".to_owned(), level_max: Level(2) };
+        let new = Build { version: "0.5.0".to_owned(), commit: "abc".to_owned(), level_max: Level(5) };
         let mut pods = [0, 1, 2].map(|pod| Status { pod, build: new.clone(), ..Status::default() });
         pods[0].plan.pods = 3;
         let hints = |pods: &[Status]| Builds::of(&pods.iter().collect::<Vec<_>>()).hints;
-        assert_eq!(hints(&pods), ["every pod supports cluster level 2: `kassa upgrade` raises the level"]);
+        assert_eq!(hints(&pods), ["every pod supports cluster level 5: `kassa upgrade` raises the level"]);
         assert_eq!(hints(&pods[..2]), [""; 0], "pod 2 is silent");
 
         let mut mixed = pods.clone();
-        mixed[1].build = Build::default();
-        let differ = "the pods run different builds: 0.1.0 (502ec2a) on pod 1; 0.2.0 (abc) on pod 0, pod 2";
+        mixed[1].build = Build { version: "0.4.0".to_owned(), commit: "def".to_owned(), level_max: Level(4) };
+        let differ = "the pods run different builds: 0.4.0 (def) on pod 1; 0.5.0 (abc) on pod 0, pod 2";
         assert_eq!(hints(&mixed), [differ]);
 
-        pods[1].level = Level(2);
-        assert_eq!(Builds::of(&pods.each_ref()).lines().collect::<Vec<_>>(), ["the cluster is at level 2"]);
+        pods[1].level = Level(5);
+        assert_eq!(Builds::of(&pods.each_ref()).lines().collect::<Vec<_>>(), ["the cluster is at level 5"]);
     }
 }

@@ -35,19 +35,15 @@ pub struct Report {
     pub clock_jump_ms: Option<u64>,
     /// How far in the future new ledger entries are stamped, compared with the time that the pods' clocks agree on. A ledger's
     /// time never goes back, so it stays ahead after clocks that ran ahead are corrected.
-    #[serde(default)]
     pub ledger_ahead_s: u64,
     /// Whether the pod leads shards, but finds no majority of pods whose clocks agree. A leader needs that agreed time to stamp
     /// ledger entries and to expire holds.
-    #[serde(default)]
     pub lacks_agreed_time: bool,
     /// Whether the cluster runs with `checkout.commit = "blocking"`, a two-phase commit that exists for comparisons. Such a
     /// cluster keeps no ledger.
-    #[serde(default)]
     pub is_blocking: bool,
     pub sales: BTreeMap<u64, Sales>,
     /// How to reach this pod's operators' port.
-    #[serde(default)]
     pub contact: Option<Contact>,
 }
 

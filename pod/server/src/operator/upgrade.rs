@@ -157,7 +157,8 @@ mod tests {
     /// without an entry do not answer.
     fn reports(level: u8, supported: &[u8]) -> Vec<Report> {
         let report = |(pod, &level_max)| {
-            let build = Build { level_max: Level(level_max), ..Build::default() };
+            let build =
+                Build { version: "1.2.3".to_owned(), commit: "abc".to_owned(), level_max: Level(level_max) };
             let plan = PlanStatus { pods: 3, ..PlanStatus::default() };
             let status = Status { pod, build, plan, level: Level(level), ..Status::default() };
             Report { status, ..Report::default() }
@@ -178,7 +179,7 @@ mod tests {
     fn old_and_silent_pods_are_named() {
         assert_eq!(Survey::of(&reports(1, &[2, 2, 2])).check(Level(2)), Ok(()));
         expect![[r"
-            not every pod is ready for level 2: pod 1 runs kassa 0.1.0 (commit 502ec2a, highest cluster level 1); pod 2 does not answer
+            not every pod is ready for level 2: pod 1 runs kassa 1.2.3 (commit abc, highest cluster level 1); pod 2 does not answer
             nothing was changed: start every pod with the new build, and repeat `kassa upgrade`"]]
         .assert_eq(&Survey::of(&reports(1, &[2, 1])).check(Level(2)).unwrap_err().to_string());
     }

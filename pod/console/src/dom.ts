@@ -37,6 +37,6 @@ export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.
 /** For kassa's own messages, whose backticks are meant for a terminal. A backtick within quotes is part of an id. */
 export const sentence = (text: string) => capitalize(text).replace(/(".*")|`/g, "$1");
 
-export const count = (number: number) => number.toLocaleString("en", { maximumFractionDigits: number < 10 ? 1 : 0 });
+export const count = (number: number | bigint) => number.toLocaleString("en", { maximumFractionDigits: number < 10 ? 1 : 0 });
 
 export const bytes = (size: number) => (size < 2 ** 30 ? `${count(size / 2 ** 20)} MiB` : `${count(size / 2 ** 30)} GiB`);

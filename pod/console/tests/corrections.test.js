@@ -82,7 +82,7 @@ test("a voided chargeback is not offered again, even if its entries are gone", a
   await v1(`${order}/refunds/dispute`, { amount: "20", settled: true, reason: "fraud" });
   await open(order);
   await act("Void refund", { Reason: "the dispute is won" }, "Void the refund of €20.00?");
-  await shows(page, ".history", /Already given back by the provider.*Voided the refund of €20.00/);
+  await shows(page, ".history", /Already given back by the provider.*Voided the chargeback or provider's refund of €20.00/);
   await offers([]);
   await shows(page, "#view .warn.note", /If you won a dispute, nothing is owed.*dashboard failed, use Refund to pay up to €20.00/);
   await looksRight(page, "office-won-dispute");

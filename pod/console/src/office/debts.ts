@@ -3,14 +3,7 @@
 import type { Entry, Order, Refund } from "kassa-client";
 import { decimal, exact, max, min, money, sum } from "../shared/amounts";
 import { AGAIN, amountLeft, possiblyOwed, refundedBeyondUnits, unrepaidVoids, valuedRefunds } from "../shared/pricing";
-
-/** Whether the provider had given this money back, or `undefined` if nothing tells. Once a refund is voided, only its entries do. */
-export function wasSettled(order: Order, refund: Refund, entries: Entry[]): boolean | undefined {
-  if (order.external_amount === "0") return false;
-  if (refund.reference !== null) return true;
-  const record = refund.voided ? entries.find((entry) => entry.refund === refund.id) : refund;
-  return record && (record.settled_amount ?? "0") !== "0";
-}
+import { wasSettled } from "../shared/refund";
 
 /** The money that Refund again has paid. */
 export const repaidVoids = ({ refunds }: Order) => sum(refunds.filter(({ id, lines }) => id.includes(AGAIN) && !lines.length).map(({ amount }) => exact(amount)));

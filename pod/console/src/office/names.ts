@@ -1,17 +1,14 @@
 // The names of items. An order's lines have only SKUs, so a view looks the names up before it shows lines.
 
 import type { Item, Order } from "kassa-client";
-import { count } from "../dom";
 import type { LineUnits } from "../shared/pricing";
-import { plural } from "../shared/wording";
+import { nameUnits } from "../shared/wording";
 import { isolate } from "../text";
 import { kassa } from "./api";
 import { hasLevel4 } from "./settings";
 
 /** An item, or a line of an order. */
 export interface Named { sku: string; name?: Item["name"] }
-
-const LINES_NAMED_MAX = 8;
 
 const names = new Map<string, Item["name"]>();
 
@@ -27,10 +24,6 @@ export const nameOf = ({ sku, name = names.get(sku) }: Named) => name && isolate
 /** Such as "Red mug (MUG-1)", or the SKU alone. */
 export const itemName = (item: Named) => (nameOf(item) ? `${nameOf(item)} (${isolate(item.sku)})` : isolate(item.sku));
 
-/** A text for each of the first lines, such as "2 × Red mug (MUG-1)", and one for the rest. */
-export function describeUnits(order: Order, lines: LineUnits[], most = LINES_NAMED_MAX) {
-  const named = lines.slice(0, most).map(({ line, quantity }) => `${count(quantity)}\u00a0×\u00a0${itemName(order.lines[line]!)}`);
-  return lines.length > most ? [...named, `and ${plural(lines.length - most, "more line")}`] : named;
-}
+export const describeUnits = (order: Order, lines: LineUnits[], most?: number) => nameUnits(order, lines, itemName, most);
 
 export const listUnits = (order: Order, lines: LineUnits[]) => describeUnits(order, lines).join(", ");

@@ -3,11 +3,11 @@
 import type { List as Source, Page } from "kassa-client";
 import { queryString } from "kassa-client/transport";
 import { make } from "../dom";
+import type { Tone } from "../shared/order";
 import { present } from "../shared/wording";
 import { explain, isAboutLink, isAboutToken, PAGING } from "./api";
 
 export type Child = Node | string;
-export type Tone = "" | "good" | "busy" | "warn" | "bad";
 
 /** The parameters of a view's address. Empty ones are left out. */
 export type Query = Record<string, string | null | undefined>;

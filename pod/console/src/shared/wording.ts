@@ -1,10 +1,15 @@
 // How both pages word the things that several of their parts mention.
 
-import type { Customer, Item, Location, Order } from "kassa-client";
+import type { Customer, Item, Location, Order, OrderLine } from "kassa-client";
 import { count } from "../dom";
 import { isolate } from "../text";
-import type { Currency } from "./amounts";
+import { type Currency, money, sum } from "./amounts";
 import type { LineUnits } from "./pricing";
+
+const LINES_NAMED_MAX = 8;
+
+/** A name and its value. */
+export type Term = [name: string, value: string];
 
 /** Leaves out the parts whose condition was false. */
 export const present = <T>(...parts: (T | false | null | undefined | "")[]) => parts.filter(Boolean) as T[];
@@ -14,6 +19,12 @@ export const plural = (number: number, noun: string) => `${count(number)} ${noun
 export const totalQuantity = (lines: LineUnits[]) => lines.reduce((units, line) => units + line.quantity, 0);
 
 export const unitCount = (lines: LineUnits[]) => plural(totalQuantity(lines), "unit");
+
+/** A text for each of the first lines, such as "2 × Red mug (MUG-1)", and one for the rest. */
+export function nameUnits(order: Order, lines: LineUnits[], itemName: (line: OrderLine) => string, most = LINES_NAMED_MAX) {
+  const named = lines.slice(0, most).map(({ line, quantity }) => `${count(quantity)}\u00a0×\u00a0${itemName(order.lines[line]!)}`);
+  return lines.length > most ? [...named, `and ${plural(lines.length - most, "more line")}`] : named;
+}
 
 /** Sorts "A-9" before "A-10". */
 export const alphabetically = new Intl.Collator("en", { numeric: true }).compare;
@@ -34,7 +45,10 @@ export function locationsByUse(item: Item) {
   return locationsOf(item).sort((a, b) => rank(a) - rank(b));
 }
 
-export const totalUnits = (item: Item, kind: keyof Location) => locationsOf(item).reduce((total, [, units]) => total + units[kind], 0);
+/** The sum of the locations can be too large for a number. */
+export const totalUnits = (item: Item, kind: keyof Location) => sum(locationsOf(item).map(([, units]) => BigInt(units[kind])));
+
+export const UNITS: [title: string, kind: keyof Location][] = [["Available", "available"], ["In checkout", "reserved"], ["Held", "held"], ["To pack", "committed"], ["On hand", "on_hand"]];
 
 export function pricesOf(item: Item) {
   const prices = new Map<Currency, string>(Object.entries(item.prices));
@@ -46,3 +60,10 @@ export function balancesOf(customer: Customer) {
   const balances = new Map<Currency, string>(Object.entries(customer.balances));
   return customer.balance !== "0" || !balances.size ? balances.set(null, customer.balance) : balances;
 }
+
+const inEachCurrency = (noun: string, amounts: Map<Currency, string>) =>
+  [...amounts].map(([currency, amount]): Term => [currency ? `${noun} in ${currency}` : noun, money(amount, currency)]);
+
+export const describePrices = (item: Item) => inEachCurrency("Price", pricesOf(item));
+
+export const describeWallet = (customer: Customer) => inEachCurrency("Wallet", balancesOf(customer));

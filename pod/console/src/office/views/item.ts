@@ -3,9 +3,10 @@
 import type { Item, Location, Order } from "kassa-client";
 import { queryString } from "kassa-client/transport";
 import { count, make } from "../../dom";
-import { exact, money } from "../../shared/amounts";
+import { exact } from "../../shared/amounts";
+import { entryBalance, entryChange, isOfSettings } from "../../shared/entry";
 import { unitsToShip } from "../../shared/pricing";
-import { locationName, locationsByUse, locationsOf, present, pricesOf, totalUnits } from "../../shared/wording";
+import { describePrices, locationName, locationsByUse, locationsOf, present, pricesOf, totalUnits, UNITS } from "../../shared/wording";
 import { isolate } from "../../text";
 import { itemChanges } from "../actions/changes";
 import { actionButtons, type Offer } from "../actions/dialog";
@@ -15,11 +16,12 @@ import { kassa } from "../api";
 import { itemName } from "../names";
 import { hasLevel4 } from "../settings";
 import { mistypedRecall, unpayablePrice } from "../warnings";
-import { address, badge, card, type Column, type Fact, facts, growingTable, heading, paragraphs, table, tabs, toolbar, warningNotes } from "../widgets";
+import { address, badge, card, type Column, facts, growingTable, heading, paragraphs, table, tabs, toolbar, warningNotes } from "../widgets";
 import { CUSTOMER, FILTERS, ID, PLACED } from "./order-list";
-import { signed, statement } from "./statement";
+import { statement } from "./statement";
 
-const UNITS: [string, keyof Location][] = [["Available", "available"], ["In checkout", "reserved"], ["Held", "held"], ["To pack", "committed"], ["On hand", "on_hand"]];
+/** Most entries of the unnamed location may be about its units, so its changes of price are sought in longer pages. */
+const SETTINGS_PAGE_SIZE = 100;
 
 function actionsAt(location: string) {
   const receiving: Offer<Item> = ["Receive", (item) => receive(item, location), "warehouse"];
@@ -46,15 +48,15 @@ export async function itemView(sku: string, wanted: string | null) {
   const figures = facts("figures", [
     ["Available", count(totalUnits(item, "available"))],
     ["On hand", count(totalUnits(item, "on_hand"))],
-    ...[...pricesOf(item)].map(([currency, price]): Fact => [currency ? `Price in ${currency}` : "Price", money(price, currency)]),
+    ...describePrices(item),
   ]);
   const numbers = UNITS.map(([title, kind]): Column<[string, Location]> => [title, ([, units]) => count(units[kind]), "number"]);
   const entries = statement((paging) => kassa().listItemEntries(sku, { ...paging, location: location || undefined }), [
     ["Held", ({ held }) => (held ? count(held) : ""), "number"],
     ["To pack", ({ committed }) => (committed ? count(committed) : ""), "number"],
-    ["Change", ({ delta }) => signed(delta, (size) => count(Number(size))), "number"],
-    ["On hand", ({ balance }) => count(Number(balance)), "number"],
-  ]);
+    ["Change", entryChange, "number"],
+    ["On hand", entryBalance, "number"],
+  ], { keep: (entry) => locations.length === 1 || !isOfSettings(entry) });
   // `link` would leave out the empty id of the unnamed location.
   const links = locations.map(([id]) => Object.assign(make("a", "", locationName(id)), { href: address(itemPath(sku)) + queryString({ location: id }) }));
   const buttons = actionButtons({ title: `Item ${itemName(item)}`, seen: item, read, changes: itemChanges, actions: actionsAt(location) });
@@ -65,7 +67,14 @@ export async function itemView(sku: string, wanted: string | null) {
     card("Stock", [table([["Location", ([id]) => locationName(id)], ...numbers], locations)]),
     ...present(hasLevel4() && make("div", "thirds", openOrders(item, "pack"), openOrders(item, "holds"))),
     card("Statement", [entries], ...present(links.length > 1 && tabs("Location", links, locations.findIndex(([id]) => id === location)))),
+    ...present(locations.length > 1 && settingsChanges(sku)),
   ];
+}
+
+/** These hold at every location, so they do not belong under the tab of one. */
+function settingsChanges(sku: string) {
+  const options = { keep: isOfSettings, pageSize: SETTINGS_PAGE_SIZE };
+  return card("Price changes and settings", [statement((paging) => kassa().listItemEntries(sku, paging), [], options)]);
 }
 
 function openOrders(item: Item, show: keyof typeof FILTERS) {

@@ -4,40 +4,20 @@ import type { FindOrdersQuery, Order } from "kassa-client";
 import { count, make } from "../../dom";
 import { money } from "../../shared/amounts";
 import { showTime } from "../../shared/dates";
-import { isRefundedInFull, possiblyOwed, unshippedUnits } from "../../shared/pricing";
-import { present, totalQuantity } from "../../shared/wording";
+import { statusesOf } from "../../shared/order";
+import { unshippedUnits } from "../../shared/pricing";
+import { totalQuantity } from "../../shared/wording";
 import { isolate } from "../../text";
 import { customerPath, orderPath } from "../addresses";
 import { kassa } from "../api";
 import { describeUnits, learnNames } from "../names";
 import { hasLevel4 } from "../settings";
-import { badge, type Column, link, type List, paragraphs, type Tone } from "../widgets";
+import { badge, type Column, link, type List, paragraphs } from "../widgets";
 
 /** The list to pack names so many lines of each parcel. */
 const LINES_NAMED = 2;
 
-const STATUSES: Record<string, [string, Tone]> = {
-  held: ["Unpaid", "warn"],
-  paid: ["Paid", "good"],
-  released: ["Released", ""],
-  expired: ["Expired", ""],
-  open: ["To pack", "busy"],
-  partial: ["Partly shipped", "busy"],
-  shipped: ["Shipped", "good"],
-  cancelled: ["Cancelled", ""],
-};
-
-export function status(order: Order) {
-  const state = order.fulfilment ?? order.state;
-  const [text, tone] = STATUSES[state] ?? [state, ""];
-  const mayOwe = possiblyOwed(order) > 0n;
-  return make("span", "badges", ...present(
-    // Green says that nothing is left to do.
-    order.replaced_by ? badge("Replaced") : badge(text, mayOwe && tone === "good" ? "" : tone),
-    order.refunded !== "0" && badge(isRefundedInFull(order) ? "Refunded" : "Partly refunded", "bad"),
-    mayOwe && badge("Money may be owed", "warn"),
-  ));
-}
+export const status = (order: Order) => make("span", "badges", ...statusesOf(order).map(([text, tone]) => badge(text, tone)));
 
 /** The release of an unknown id stores an order without lines. That order has no currency, not even the unnamed one. */
 export const wasPlaced = (order: Order) => order.lines.length > 0;

@@ -1,0 +1,99 @@
+// An order in words: its status, its lines, its sums and its payment.
+
+import type { Order, OrderLine } from "kassa-client";
+import { count } from "../dom";
+import { isolate } from "../text";
+import { type Currency, exact, money, sum } from "./amounts";
+import { amountLeft, isRefundedInFull, possiblyOwed, type Split, unitsToShip, unrepaidVoids } from "./pricing";
+import { present, type Term, totalQuantity } from "./wording";
+
+export type Tone = "" | "good" | "busy" | "warn" | "bad";
+
+const STATUSES: Record<string, [string, Tone]> = {
+  held: ["Unpaid", "warn"],
+  paid: ["Paid", "good"],
+  released: ["Released", ""],
+  expired: ["Expired", ""],
+  open: ["To pack", "busy"],
+  partial: ["Partly shipped", "busy"],
+  shipped: ["Shipped", "good"],
+  cancelled: ["Cancelled", ""],
+};
+
+export function statusesOf(order: Order) {
+  const state = order.fulfilment ?? order.state;
+  const [text, tone] = STATUSES[state] ?? [state, ""];
+  const mayOwe = possiblyOwed(order) > 0n;
+  return present<[text: string, tone: Tone]>(
+    // Green says that nothing is left to do.
+    order.replaced_by ? ["Replaced", ""] : [text, mayOwe && tone === "good" ? "" : tone],
+    order.refunded !== "0" && [isRefundedInFull(order) ? "Refunded" : "Partly refunded", "bad"],
+    mayOwe && ["Money may be owed", "warn"],
+  );
+}
+
+export const NEVER_PLACED = "The order was released before any purchase arrived.";
+
+/** Where a line's units were taken, and what has become of them. */
+export function lineNotes(order: Order, line: OrderLine) {
+  // kassa goes on counting the units of a voided refund as refunded.
+  const voidedReturns = possiblyOwed(order) ? unrepaidVoids(order).flatMap((refund) => (refund.unshipped ? [] : refund.lines)) : [];
+  const returned = totalQuantity(voidedReturns.filter((units) => order.lines[units.line] === line));
+  const refunded = line.refunded - line.cancelled - returned;
+  const units = { "to pack": unitsToShip(order, line), shipped: line.shipped, cancelled: line.cancelled, refunded, "returned (refund voided)": returned };
+  const progress = Object.entries(units).filter(([, number]) => number).map(([state, number]) => `${count(number)} ${state}`);
+  return present(isolate(line.location ?? ""), progress.join(", "));
+}
+
+const price = (line: OrderLine) => exact(line.unit_price) * BigInt(line.quantity);
+
+const taxTitle = (order: Order) => (order.tax_included ? "Tax included" : "Tax");
+
+/** The columns of numbers in a table of the order's lines. A discount or a tax of zero is empty. */
+export function lineFigures(order: Order): [title: string, cell: (line: OrderLine) => string][] {
+  const unlessZero = (amount: bigint) => (amount ? money(amount, order.currency) : "");
+  // This includes the line's share of the order's discount, so that each row adds up.
+  const discount = (line: OrderLine) => price(line) + (order.tax_included ? 0n : exact(line.tax)) - exact(line.total);
+  return [
+    ["Units", (line) => count(line.quantity)],
+    ["Price", (line) => money(line.unit_price, order.currency)],
+    ["Discount", (line) => unlessZero(-discount(line))],
+    [taxTitle(order), (line) => unlessZero(exact(line.tax))],
+    ["Total", (line) => money(line.total, order.currency)],
+  ];
+}
+
+export function orderSums(order: Order) {
+  const show = (amount: string | bigint) => money(amount, order.currency);
+  const discounts = sum([order, ...order.lines].map(({ discount }) => exact(discount)));
+  const settled = sum(order.refunds.map(({ settled_amount = "0" }) => exact(settled_amount)));
+  const refunded = exact(order.refunded) - settled;
+  return present<Term>(
+    ["Subtotal", show(sum(order.lines.map(price)))],
+    discounts > 0n && ["Discounts", show(-discounts)],
+    order.currency && [taxTitle(order), show(order.tax)],
+    ["Total", show(order.total)],
+    refunded > 0n && ["Refunded", show(-refunded)],
+    settled > 0n && ["Given back by the provider", show(-settled)],
+    order.refunded !== "0" && ["After refunds", show(amountLeft(order))],
+  );
+}
+
+/** Who pays which part of the total of an order in this state. */
+export function paymentParts(state: string, { external_amount, wallet_amount }: Split, currency: Currency) {
+  const external = { paid: "Paid by card", held: "Due by card" }[state] ?? "Never paid";
+  const wallet = state === "paid" || state === "held" ? "Paid from wallet" : "Returned to wallet";
+  return present<Term>(
+    external_amount !== "0" && [external, money(external_amount, currency)],
+    wallet_amount !== "0" && [wallet, money(wallet_amount, currency)],
+  );
+}
+
+export const paymentOf = (order: Order, showTime: (time: string) => string) =>
+  present<Term>(
+    ...paymentParts(order.state, order, order.currency),
+    order.reference && ["Payment reference", isolate(order.reference)],
+    order.expires_at && ["Held until", showTime(order.expires_at)],
+  );
+
+export const metadataOf = (order: Order) => Object.entries(order.metadata).map(([key, value]): Term => [isolate(key), isolate(value)]);

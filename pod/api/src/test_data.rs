@@ -44,7 +44,7 @@ async fn look_for_shop(handle: &Handle) -> Result<(), Problem> {
         if let Some(Account { id, .. }) = numbered_account(&pod, module).await? {
             let detail = format!(
                 "this cluster has the {kind} {id}, so it may be a real shop, whose later items or customers would start with test \
-                 stock or money: start a test cluster with `kassa up --data kassa-demo --http-port 8400`, or give the pods \
+                 stock or money: start a new test cluster with `kassa up --temporary --free-ports`, or give the pods \
                  KASSA_ALLOW_TEST_DATA=true"
             );
             return Err(Problem::new(Code::NotATestCluster, detail));

@@ -1,40 +1,12 @@
-// One order, user, item or request.
+// The form that looks up one order, cart, customer, item or request.
 
-import { byId, capitalize, count, make, onSubmit, sentence, terms } from "./dom";
+import type { Entry, Order, Page } from "kassa-client";
+import { byId, count, make, onSubmit, sentence } from "./dom";
+import { entity, list } from "./found";
+import { get, retryLater } from "./server";
+import { laterEntries } from "./shared/history";
 import { isolate } from "./text";
-import { request } from "./server";
 import type { Found, Trace } from "./types";
-
-const list = (lines: string[]) => make("ol", "", ...lines.map((line) => make("li", "", line)));
-
-/** An item's counts, as the API names them. */
-const COUNTS = ["available", "reserved", "held", "committed", "on_hand"];
-
-const label = (name: string) => sentence(name.replace("_", " "));
-
-/** One line of counts for the item, and one for each of its locations if any has a name. */
-function units(total: Record<string, string>, locations: Record<string, string>[]) {
-  const counts = (of: Record<string, string>) => make("dl", "", ...terms(COUNTS.map((name) => [label(name), BigInt(of[name] ?? 0).toLocaleString("en")])));
-  const place = (name: string, of: Record<string, string>) => make("div", "units", make("h4", "", name), counts(of));
-  const each = locations.map((at) => place(at.location ? `At ${isolate(at.location)}` : "At the unnamed location", at));
-  return [place("In total", total), ...(each.length > 1 ? each : [])];
-}
-
-function entity(kind: string, { state, locations, problem, located }: Found) {
-  const others = Object.entries(state).filter(([name]) => !(locations && COUNTS.includes(name)));
-  const facts = others.map(([name, value]): [string, string] => [label(name), value || "none"]);
-  if (located) {
-    const pods = located.replicas.toSorted((a, b) => a - b).map((pod) => `pod ${pod}${pod === located.leader ? " (leads)" : ""}`);
-    facts.push(["Shard", located.shard], ["Replicas", pods.join(", ")]);
-  }
-  const parts: HTMLElement[] = [make("p", "", capitalize(problem ?? "")), ...(locations ? units(state, locations) : []), make("dl", "", ...terms(facts))];
-  if (!located?.history.length) return parts;
-  const ofOrder = "ref" in state ? "The customer's statement has every step of the order." : "The last checkout stands for all edits before it.";
-  const note = kind === "order"
-    ? ofOrder
-    : "The latest commands that its shard still has in memory. Those that were refused or repeated are among them.";
-  return [...parts, make("h3", "", "History"), make("p", "muted", note), list(located.history)];
-}
 
 function trace({ request, steps }: Trace) {
   const began = steps[0]?.at_us ?? 0;
@@ -51,18 +23,28 @@ function fitForm() {
   idInput.placeholder = customerInput.hidden ? "id" : "id or ref";
 }
 
+const readEntries = (order: Order) =>
+  laterEntries(order, (paging) => get<Page<Entry>>(`v1/customers/${encodeURIComponent(order.customer)}/entries`, paging));
+
 /** Counts the lookups, so that a slow answer does not replace a later one. */
 let asked = 0;
 
-/** `customer` is empty unless `id` is the shop's own id of an order. */
+/** `customer` is needed only if `id` is the shop's own id of an order. */
 async function lookUp(kind: string, id: string, customer: string) {
   const own = ++asked;
-  const query = customer && `?${new URLSearchParams({ customer })}`;
-  const parts = await request(`${kind === "request" ? "traces" : `lookup/${kind}`}/${encodeURIComponent(id)}${query}`)
-    .then(async (answer) => (kind === "request" ? trace(await answer.json()) : entity(kind, await answer.json())))
-    .catch((error: Error) => [make("p", "", error.message)]);
-  const title = `${sentence(kind)} ${isolate(id)}${customer && ` of customer ${isolate(customer)}`}`;
-  if (own === asked) byId("found").replaceChildren(make("h3", "", title), ...parts);
+  const title = `${kind === "user" ? "Customer" : sentence(kind)} ${isolate(id)}${customer && ` of customer ${isolate(customer)}`}`;
+  const read = async () => {
+    if (kind === "request") return [make("h3", "", title), ...trace(await get(`traces/${encodeURIComponent(id)}`))];
+    const found = await get<Found>(`lookup/${kind}/${encodeURIComponent(id)}`, { customer });
+    // An order is worth showing even if its customer's statement cannot be read.
+    const entries = found.order ? await readEntries(found.order).catch((error: Error) => error) : [];
+    return entity("paid" in found.state ? `Cart ${isolate(id)}` : title, found, entries);
+  };
+  const parts = await read().catch((error: Error) => {
+    retryLater(error, () => own === asked && lookUp(kind, id, customer));
+    return [make("h3", "", title), make("p", "", error.message)];
+  });
+  if (own === asked) byId("found").replaceChildren(...parts);
 }
 
 /** Fills in the form, and shows the order. A cart has no `customer`. */

@@ -5,12 +5,14 @@ import { confirmAndPost, post } from "./server";
 import type { Figures, Overview, Pod, Trial } from "./types";
 
 const FAULTS = [
-  ["kill", "Kill", "is killed. It starts again in 10 s."],
+  ["kill", "Kill", "is killed."],
   ["pause", "Pause", "is paused for 10 s."],
   ["cut", "Cut off", "is cut off from the other pods for 10 s."],
   ["slow", "Slow down", "has a slow disk for 10 s."],
 ] as const;
 const TONES: Record<string, string> = { ready: "good", down: "bad", "cut off": "bad", "empty disk": "bad" };
+
+export const afterKill = ({ restarts }: Trial) => (restarts ? "starts again in 10 s" : "stays down, because of --no-restart");
 
 function button(label: string, pod: number, act: () => void) {
   const element = make("button", "", label, make("span", "unseen", ` pod ${pod}`));
@@ -41,7 +43,9 @@ function card(pod: number) {
     "It takes its shards back within some seconds.", "undrain", "takes its leaders back.");
   const replace = action("Replace disk", `Replace the disk of pod ${pod}?`,
     "The other pods refill it, and its old disk is void for good. If that disk is only not mounted, mount it instead.", "replace", "is being refilled.");
-  const faults = FAULTS.map(([fault, label, done]) => button(label, pod, () => post(`try/${fault}/${pod}`, `Pod ${pod} ${done}`)));
+  let latest: Trial | null = null;
+  const faults = FAULTS.map(([fault, label, done]) =>
+    button(label, pod, () => post(`try/${fault}/${pod}`, `Pod ${pod} ${done}${fault === "kill" ? ` It ${afterKill(latest!)}.` : ""}`)));
   const [badge, shards, list, faultRow] = [make("span"), make("div", "shards"), make("dl"), make("div", "faults", ...faults)];
   const head = make("div", "row", make("h3", "", `Pod ${pod}`, " ", badge), drain, undrain, replace);
   const element = make("article", "", head, shards, list, faultRow);
@@ -49,6 +53,7 @@ function card(pod: number) {
   shards.ariaHidden = "true";
 
   function show({ state, figures }: Pod, trial: Trial | null) {
+    latest = trial;
     const tone = TONES[state] ?? "warn";
     [element.className, badge.className] = [`card ${tone}`, `badge ${tone}`];
     say(badge, state);

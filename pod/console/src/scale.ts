@@ -11,12 +11,15 @@ byId("moves").before(refusal);
 
 let latest: Overview | undefined;
 let mostToMove = 0;
+/** What `refusal` says. It goes once its reason no longer holds. */
+let refused: { pods: number; why?: string } | undefined;
 
 export function showScale(overview: Overview) {
   const { wanted, left_to_move, moves } = overview;
   // Zero means that no pod has answered yet.
   if (wanted && wanted !== latest?.wanted) input.valueAsNumber = wanted;
   latest = overview;
+  if (refused && whyNot(refused.pods) !== refused.why) say(refusal, "");
   mostToMove = left_to_move && Math.max(mostToMove, left_to_move);
   byId("moves").hidden = !left_to_move;
   say(byId("moves-text"), `The data moves to ${wanted} pods. Replicas left to move: ${left_to_move}.`);
@@ -40,6 +43,7 @@ input.addEventListener("input", () => say(refusal, ""));
 onSubmit("scale", () => {
   const pods = input.valueAsNumber;
   const why = whyNot(pods);
+  refused = { pods, why };
   say(refusal, why ? sentence(`Nothing was changed. ${why}`) : "");
   if (why) return;
   const consequence = "The data moves while customers buy. You can choose another number at any time.";

@@ -1,6 +1,7 @@
 // Requests to the port that served this page. The token stays in this module's memory.
 // All paths are relative, so that a proxy may serve the page under a sub-path.
 
+import { queryString } from "kassa-client/transport";
 import { agrees, byId, say, sentence } from "./dom";
 import type { Update } from "./types";
 
@@ -13,18 +14,41 @@ const NOTICE_MS = 8000;
 const headers: Record<string, string> = { "Kassa-Console": "1" };
 let noticeEnds = 0;
 
+/** A request that has failed. Without a `status`, nothing has answered. */
+export class Failure extends Error {
+  constructor(why: string, readonly status?: number, readonly code?: string, readonly needsToken = false) {
+    super(why);
+  }
+}
+
 /** If a token is what the request lacks, the user is asked for one, and the request is sent again. Errors say why it failed. */
-export async function request(path: string, options: RequestInit = {}): Promise<Response> {
+async function request(path: string, options: RequestInit = {}): Promise<Response> {
   for (;;) {
     const response = await fetch(path, { ...options, headers }).catch(() => {
-      throw new Error(`No answer from ${location.host}`);
+      throw new Failure(`No answer from ${location.host}`);
     });
     if (response.ok) return response;
     const problem = await response.json().catch(() => null);
     const why = problem?.detail ?? `a proxy in front of the pod answers ${response.status} ${response.statusText}`.trim();
     const needsToken = response.headers.get("WWW-Authenticate")?.startsWith("Bearer");
-    if (!needsToken || !(await logIn(why))) throw new Error(sentence(why));
+    if (!needsToken || !(await logIn(why))) throw new Failure(sentence(why), response.status, problem?.code, needsToken);
   }
+}
+
+/** Empty parameters are left out. */
+export async function get<T>(path: string, query: Record<string, string | number | null | undefined> = {}): Promise<T> {
+  return (await request(path + queryString(Object.fromEntries(Object.entries(query).filter(([, value]) => value))))).json();
+}
+
+const retries: (() => unknown)[] = [];
+
+/** If an outage has caused the error, repeats the read when that is over. Otherwise its message would stay under a healthy verdict. */
+export function retryLater(error: Error, retry: () => unknown) {
+  if (error instanceof Failure && (error.status ?? 503) > 501) retries.push(retry);
+}
+
+export function retryNow() {
+  for (const retry of retries.splice(0)) retry();
 }
 
 async function logIn(why: string) {
@@ -50,8 +74,11 @@ export async function confirmAndPost(question: string, consequence: string, path
   if (await agrees(byId("confirm"))) await post(path, done);
 }
 
-/** Follows the server-sent events for ever. EventSource cannot send a token, so this reads them itself. */
-export async function follow(onUpdate: (update: Update) => void, onBroken: (why: string) => void) {
+/**
+ * Follows the server-sent events for ever. EventSource cannot send a token, so this reads them itself.
+ * If the user declines to give a token, this waits for `onNoToken`.
+ */
+export async function follow(onUpdate: (update: Update) => void, onBroken: (why: string) => void, onNoToken: (why: string) => Promise<void>) {
   // A proxy that buffers passes an answer on only when it has ended. Behind one, each stream is asked to end after one update.
   let polls = false;
   for (;;) {
@@ -64,6 +91,10 @@ export async function follow(onUpdate: (update: Update) => void, onBroken: (why:
       // The server ends each stream after a minute. One that ends at once is broken.
       if (events > (polls ? 1 : 2) || document.hidden) continue;
     } catch (error) {
+      if (error instanceof Failure && error.needsToken) {
+        await onNoToken(error.message);
+        continue;
+      }
       const isSilent = stream.signal.aborted;
       why = isSilent ? `Nothing has come from the pod for ${SILENT_MS / 1000} s` : (error as Error).message;
       if (isSilent && events === 0) polls = !polls;

@@ -1,5 +1,7 @@
 // What the operators' port sends. The other side is pod/server/src/operator/overview.rs, sizes.rs and lookup.rs, and tools/client/src/demo.rs.
 
+import type { Customer, Item, Order } from "kassa-client";
+
 export interface Finding { kind: string; what: string; means: string; advice: string }
 
 export interface Figures {
@@ -35,10 +37,13 @@ export interface Overview {
   moves: Move[];
 }
 
-export type Point = [second: number, outcomes: number[], percentilesUs: (number | null)[]];
+/** A pod of an older release does not tell whether counts are missing. */
+export type Point = [second: number, outcomes: number[], percentilesUs: (number | null)[], lacksCounts?: boolean];
 
 export interface Trial {
   faults: Record<number, string>;
+  /** Whether `kassa up` starts a pod again that has died. */
+  restarts: boolean;
   customers: boolean;
   problem: string | null;
   checked: number;
@@ -53,12 +58,16 @@ export interface Tick { points: Point[]; now_s: number; overview: Overview; tria
 /** The first event of a stream has only the history. */
 export type Update = Tick | { points: Point[] };
 
+export interface Located { shard: string; replicas: number[]; leader: number | null; history: string[] }
+
 export interface Found {
+  order?: Order;
+  item?: Item;
+  customer?: Customer;
+  /** The fields of a cart, or of an account in a cluster without `/v1`. A pod of an older release describes everything here. */
   state: Record<string, string>;
-  /** An item's counts at each `location`. `state` then has their sums. */
-  locations?: Record<string, string>[];
   problem: string | null;
-  located: { shard: string; replicas: number[]; leader: number | null; history: string[] } | null;
+  located: Located | null;
 }
 
 export interface Trace {
@@ -66,7 +75,7 @@ export interface Trace {
   steps: { at_us: number; pod: number; what: string }[];
 }
 
-// The ledger. The other side is core/books/src/shapes.rs, and pod/server/src/operator/ledger.rs.
+// The sums of today. The other side is pod/server/src/operator/ledger.rs.
 
 export interface Amounts { sold: string; refunded: string; voided?: string }
 
@@ -78,24 +87,3 @@ export interface Today extends Amounts {
   /** Missing once the pod behind an open page has gone back to an older release. */
   currencies?: (Amounts & { currency: string })[];
 }
-
-export interface Entry {
-  kind: string;
-  time: string;
-  account: { type: string; id: string } | null;
-  delta: string | null;
-  balance: string | null;
-  held: number | null;
-  committed?: number | null;
-  currency?: string | null;
-  currency_delta: string | null;
-  currency_balance: string | null;
-  currency_amount: string | null;
-  price: string | null;
-  amount: string | null;
-  order: { customer: string; id: string } | null;
-  cart: string | null;
-  reason: string | null;
-}
-
-export interface Page<T> { data: T[]; cursor: string | null; has_more: boolean; truncated: boolean }

@@ -1,6 +1,7 @@
 // A card for each zone. Cards are changed in place, so that the keyboard's focus stays.
 
 import { byId, make, say } from "./dom";
+import { afterKill } from "./pods";
 import { plainText } from "./text";
 import { post } from "./server";
 import type { Overview, Pod, Trial } from "./types";
@@ -26,7 +27,7 @@ function card(zone: string) {
     kill.hidden = !trial;
     kill.ariaDisabled = String(!canKill);
     kill.onclick = () => {
-      if (canKill) for (const { pod } of pods) post(`try/kill/${pod}`, `Zone ${zone} is killed. Its pods start again in 10 s.`);
+      if (canKill) for (const { pod } of pods) post(`try/kill/${pod}`, `Zone ${zone} is killed. Each of its pods ${afterKill(trial!)}.`);
     };
   }
   return { zone, element, show };

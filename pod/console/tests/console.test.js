@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, before, test } from "node:test";
+import { askForPods, lookUp, PORT, send, showStatement, statementRows } from "./console.js";
 import { holdBack, isDrawnInOrder } from "./page.js";
 import { looksRight, openShop, podIs, press, shows } from "./shop.js";
 
-const PORT = Number(process.env.PORT ?? 9300);
 let shop, page;
 
 before(async () => {
@@ -14,31 +14,6 @@ before(async () => {
 after(() => shop.close());
 
 const healthy = () => shows(page, "#verdict-what", "Healthy");
-
-/** The rows of the statement, with a tab between two cells. */
-const rows = () => page.locator("#statement-rows tr").evaluateAll((all) => all.map((row) => [...row.cells].map((cell) => cell.textContent).join("\t")));
-
-async function lookUp(kind, id, customer = "") {
-  await page.getByLabel("Kind").selectOption(kind);
-  if (kind === "order") await page.getByLabel("Customer", { exact: true }).fill(customer);
-  await page.getByLabel("Id", { exact: true }).fill(id);
-  await press(page, "Look up");
-  await shows(page, "#found h3", id);
-  return page.locator("#found").innerText();
-}
-
-async function send(method, path, body) {
-  const answer = await fetch(`http://127.0.0.1:${PORT}/v1/${path}`, { method, body: JSON.stringify(body) });
-  assert.equal(answer.status, 200, path);
-  return answer.json();
-}
-
-async function showStatement(type, id) {
-  await page.getByLabel("Account type").selectOption(type);
-  await page.getByLabel("Account id").fill(id);
-  await press(page, "Show");
-  await shows(page, "#statement-note", id);
-}
 
 /** Runs `act`, and returns the verdict with the pods' states after each change of the page, and the texts drawn on the charts. */
 async function watch(page, act) {
@@ -58,23 +33,19 @@ async function watch(page, act) {
   return seen.evaluate(({ views, drawn }) => ({ views, drawn: [...drawn] }));
 }
 
-async function askForPods(page, pods) {
-  await page.getByLabel("Number of pods").fill(String(pods));
-  await press(page, "Change");
-}
-
 test("a pod is killed by its button, sales go on, it returns, and the books agree", async () => {
   await healthy();
   await press(page, "Start customers");
   await shows(page, "#books", "The books agree");
   await press(page, "Kill pod 0");
+  await shows(page, "#notice", "Pod 0 is killed. It starts again in 10 s.");
   await podIs(page, 0, "down");
   await shows(page, "#verdict-what", "Pod 0 does not answer");
   assert.match(await page.locator("#verdict-advice").innerText(), /Wait: a fault from this page ends by itself/);
   const books = await page.locator("#books").innerText();
   await page.waitForFunction((before) => {
     const text = (selector) => document.querySelector(selector).textContent;
-    return text("#pods .badge") === "down" && text("#sold") !== "0" && text("#books") !== before;
+    return text("#pods .badge") === "down" && Number(text("#sold")) > 0 && text("#books") !== before;
   }, books);
   await shows(page, "#p50", /^\d/);
   await looksRight(page, "killed");
@@ -114,18 +85,18 @@ test("ids are shown as text, and amounts with all their digits", async () => {
   const post = async (path) => (await send(path)).json();
   const hostile = "<script>throw 1<script><img src=x onerror=alert(1)>";
   const { order_id: odd } = await post(`orders/create/${encodeURIComponent(hostile)}`);
-  assert.ok((await lookUp("order", odd)).includes(`created for user ${hostile}`));
-  assert.ok((await lookUp("user", hostile)).includes(`There is no user "${hostile}"`));
+  assert.ok((await lookUp(page, "order", odd)).includes(`created for user ${hostile}`));
+  assert.ok((await lookUp(page, "user", hostile)).includes(`There is no customer "${hostile}"`));
   assert.equal(await page.locator("main script, main img").count(), 0);
 
   const [{ user_id }, { item_id }] = [await post("payment/create_user"), await post("stock/item/create/2.000000000000000001")];
   const { order_id } = await post(`orders/create/${user_id}`);
   for (const path of [`payment/add_funds/${user_id}/10`, `stock/add/${item_id}/5`, `orders/addItem/${order_id}/${item_id}/2`]) await post(path);
   const request = (await send(`orders/checkout/${order_id}`)).headers.get("kassa-request-id");
-  assert.match(await lookUp("request", request), /proposes the charge/);
-  assert.match(await lookUp("user", user_id), /5\.999999999999999998.*payment\/\d+.*create\nadd 10\ncharge 4\.000000000000000002/s);
-  assert.match(await lookUp("item", item_id), /Available\n3.*stock\/\d+.*add 5\nreserve 2/s);
-  assert.match(await lookUp("order", order_id), /Paid\nyes.*\(leads\).*checked out for 4\.000000000000000002/s);
+  assert.match(await lookUp(page, "request", request), /proposes the charge/);
+  assert.match(await lookUp(page, "user", user_id), /5\.999999999999999998.*payment\/\d+.*create\nadd 10\ncharge 4\.000000000000000002/s);
+  assert.match(await lookUp(page, "item", item_id), /Available\n3.*stock\/\d+.*add 5\nreserve 2/s);
+  assert.match(await lookUp(page, "order", order_id), /Paid\nyes.*\(leads\).*checked out for 4\.000000000000000002/s);
 });
 
 test("today's sums, the events and a statement show a sale and its refund", async () => {
@@ -139,18 +110,19 @@ test("today's sums, the events and a statement show a sale and its refund", asyn
   const today = await (await fetch(`${shop.url}/ledger/today`)).json();
   for (const sum of ["sold", "refunded"]) {
     assert.ok(Number(today[sum]) >= 1_200_000 || today.time.slice(11, 16) === "00:00", JSON.stringify(today));
-    await page.waitForFunction(([id, amount]) => document.getElementById(id).textContent.replaceAll(",", "") === amount, [`today-${sum}`, today[sum]]);
+    await page.waitForFunction(([id, amount]) => document.getElementById(id).textContent.replace(/,|\.?0*$/g, "") === amount, [`today-${sum}`, today[sum]]);
   }
-  await shows(page, "#event-rows tr", "stock.sold");
-  await page.locator("#event-rows tr", { hasText: "cart.cancelled" }).getByRole("button", { name: user_id }).click();
+  await shows(page, "#event-rows tr", "Sold");
+  await page.locator("#event-rows tr", { hasText: "Cart cancelled" }).getByRole("button", { name: user_id }).click();
   await shows(page, "#statement-note", `The customer ${user_id}, newest first.`);
-  assert.match((await rows())[1], new RegExp(`^20\\S+ [\\d:.]{12}\t${order_id}\tcart.paid\t-1,200,000.000000000000000001\t799,999.999999999999999999$`));
+  assert.equal((await statementRows(page))[1], `${order_id} | Cart paid | −1,200,000.000000000000000001 | 799,999.999999999999999999 | 1,200,000.000000000000000001`);
+  assert.match(await page.locator("#statement-rows td").first().textContent(), /^20\S+ [\d:.]{12}$/);
   await press(page, "Older entries");
-  await shows(page, "#statement-rows tr:last-child", "customer.opened");
-  assert.equal((await rows()).length, 23);
+  await shows(page, "#statement-rows tr:last-child", "Customer created");
+  assert.equal((await statementRows(page)).length, 23);
 
   await page.getByLabel("Account type").selectOption("item");
-  for (const [id, selector, text] of [["<b>a/b", "#statement-note", 'There is no item "<b>a/b"'], [item_id, "#statement-rows tr:first-child", "stock.sold"]]) {
+  for (const [id, selector, text] of [["<b>a/b", "#statement-note", 'There is no item "<b>a/b"'], [item_id, "#statement-rows tr:first-child", "Sold"]]) {
     await page.getByLabel("Account id").fill(id);
     await press(page, "Show");
     await shows(page, selector, text);
@@ -167,23 +139,23 @@ test("a card order shows its total, a small debit its sign, and an order of /v1 
   await send("PUT", `${account}/adjustments/gift`, { delta: "1000", reason: "gift" });
   await send("PUT", `${account}/adjustments/fee`, { delta: "-0.75", reason: "fee" });
 
-  await showStatement("customer", customer);
-  assert.deepEqual((await rows()).slice(0, 5).map((row) => row.split("\t").slice(1).join(" | ")), [
-    "fee | wallet.adjusted | -0.75 | 999.25",
-    "gift | wallet.adjusted | +1,000 | 1,000",
-    "1001 | order.refunded | 0.5 external | 0",
-    "1001 | order.paid | 14.85 external | 0",
-    "1001 | order.held | 14.85 due | 0",
+  await showStatement(page, "customer", customer);
+  assert.deepEqual((await statementRows(page)).slice(0, 5), [
+    " | Wallet adjusted | −0.75 | 999.25 | fee",
+    " | Wallet adjusted | +1,000.00 | 1,000.00 | gift",
+    "1001 | Refund | – | 0.00 | 0.50 · 0.50 for the shop's program to pay to the card · late",
+    "1001 | Order paid | – | 0.00 | 14.85 · Paid by card: 14.85",
+    "1001 | Order placed | – | 0.00 | 14.85 · Due by card: 14.85",
   ]);
 
-  const order = /3 × POST at 4\.95.*pay_81.*Refunded\n0\.5.*State\npaid.*Total\n14\.85.*payment\/\d+.*refund r1 of 0\.5: late/s;
+  const order = /Paid, Partly refunded.*pay_81.*POST\nUnits\n3\nPrice\n4\.95.*Total\n14\.85\nRefunded\n−0\.50.*payment\/\d+.*Refunded 0\.50.*Reason: late · Id: r1/s;
   await page.locator("#statement-rows").getByRole("button", { name: "1001" }).first().click();
   await shows(page, "#found h3", "Order 1001");
   assert.match(await page.locator("#found").innerText(), order);
-  assert.match(await lookUp("order", ref), order);
-  assert.match(await lookUp("order", "1001", customer), order);
-  assert.match(await lookUp("order", "1002"), /name its customer too/);
-  await lookUp("order", ref);
+  assert.match(await lookUp(page, "order", ref), order);
+  assert.match(await lookUp(page, "order", "1001", customer), order);
+  assert.match(await lookUp(page, "order", "1002"), /name its customer too/);
+  await lookUp(page, "order", ref);
 });
 
 test("today's sums show each currency", async () => {
@@ -197,9 +169,9 @@ test("today's sums show each currency", async () => {
   }
   await send("PUT", `${orders}/2/refunds/r1`, { amount: "7.25", settled: true, reason: "dispute" });
   await send("POST", `${orders}/2/refunds/r1/void`, { reason: "won" });
-  await showsToday("#today-sold", /^1,200 EUR \+ 3\.9 GBP \+ [\d,.]+ without a currency$/);
-  await showsToday("#today-refunded", /^7\.25 EUR( \+ [\d,.]+ without a currency)?$/);
-  await showsToday("#today-refunds", /, less 7\.25 EUR voided$/);
+  await showsToday("#today-sold", /^€1,200\.00 \+ £3\.90 \+ [\d,.]+ without a currency$/);
+  await showsToday("#today-refunded", /^€7\.25( \+ [\d,.]+ without a currency)?$/);
+  await showsToday("#today-refunds", /, less €7\.25 voided$/);
 });
 
 test("an item shows all its counts, in total and by location, and a hold is no sale", async () => {
@@ -217,30 +189,30 @@ test("an item shows all its counts, in total and by location, and a hold is no s
   // An audit waits until stock has confirmed every purchase.
   shop.run("audit");
 
-  const counts = async () => (await page.locator("#found .units").allInnerTexts()).map((text) => text.replaceAll("\n", " "));
-  const lamp = await lookUp("item", "LAMP #1");
+  const counts = async () => (await page.locator("#found .figures").allInnerTexts()).map((text) => text.replaceAll("\n", " "));
+  const lamp = await lookUp(page, "item", "LAMP #1");
   assert.deepEqual(await counts(), [
-    "In total Available 15 Reserved 0 Held 2 Committed 3 On hand 20",
-    "At the unnamed location Available 0 Reserved 0 Held 0 Committed 0 On hand 0",
-    "At amsterdam Available 9 Reserved 0 Held 0 Committed 3 On hand 12",
-    "At berlin Available 6 Reserved 0 Held 2 Committed 0 On hand 8",
+    "In total Available 15 In checkout 0 Held 2 To pack 3 On hand 20",
+    "Main stock Available 0 In checkout 0 Held 0 To pack 0 On hand 0",
+    "amsterdam Available 9 In checkout 0 Held 0 To pack 3 On hand 12",
+    "berlin Available 6 In checkout 0 Held 2 To pack 0 On hand 8",
   ]);
   assert.match(lamp, /\ncommit 3 at amsterdam for order a\n.*hold 2 at berlin for order b$/s);
   await looksRight(page, "locations");
-  assert.match(await lookUp("item", "VASE"), /\nreserve 4 for order c\nhold 4 for order c$/);
-  assert.deepEqual(await counts(), ["In total Available 1,196 Reserved 0 Held 4 Committed 0 On hand 1,200"]);
+  assert.match(await lookUp(page, "item", "VASE"), /\nreserve 4 for order c\nhold 4 for order c$/);
+  assert.deepEqual(await counts(), ["In total Available 1,196 In checkout 0 Held 4 To pack 0 On hand 1,200"]);
   await send("POST", "customers/packer/orders/c/capture", { reference: "pay_82" });
-  await lookUp("user", "packer");
-  assert.match(await lookUp("item", "VASE"), /\nhold 4 for order c\nsell 4 for order c$/);
+  await lookUp(page, "user", "packer");
+  assert.match(await lookUp(page, "item", "VASE"), /\nhold 4 for order c\nsell 4 for order c$/);
 });
 
 test("the field for a location says its form", async () => {
-  await showStatement("location", "LAMP");
+  await showStatement(page, "location", "LAMP");
   assert.equal(await page.getByLabel("Account id").getAttribute("placeholder"), "SKU/location");
   await shows(page, "#statement-note", "Write a location as SKU/location");
   for (const id of ["LAMP #1/berlin", "LAMP%20%231/berlin"]) {
-    await showStatement("location", id);
-    assert.match((await rows())[0], /\tb\tstock\.held\t–\t8 \(2 held\)$/);
+    await showStatement(page, "location", id);
+    assert.equal((await statementRows(page))[0], "b | Held for payment | – | 8 (2 held) | ");
   }
 });
 
@@ -254,8 +226,8 @@ test("no amount is cut off, at any width", async () => {
   await send("PUT", order, { lines: [{ sku: "CUP", quantity: 1 }], currency: "EUR", payment: "wallet", ship: true });
   await send("PUT", `${order}/shipments/1`, {});
   await send("POST", `${order}/shipments/1/void`, { reason: "still here" });
-  await showStatement("customer", "ann");
-  await shows(page, "#event-rows tr:has-text('order.shipment_voided')", "16.85 EUR");
+  await showStatement(page, "customer", "ann");
+  await shows(page, "#event-rows tr:has-text('Shipment voided')", "€16.85");
   for (const width of [320, 390, 900, 1140, 1920, 1280]) {
     await page.setViewportSize({ width, height: 900 });
     const wrong = await page.locator(".entries").evaluateAll((boxes) =>
@@ -282,7 +254,7 @@ test("right-to-left ids keep their quantities in kassa's own sentences", async (
     await send("PUT", `items/${sku}`, { price: "1" });
     await post(`orders/addItem/${order_id}/${sku}/${units}`);
   }
-  await lookUp("order", order_id);
+  await lookUp(page, "order", order_id);
   await isDrawnInOrder(page.locator("#found dd", { hasText: "×" }));
 });
 
@@ -291,13 +263,13 @@ test("a slow lookup does not replace a later one", async () => {
   await page.getByLabel("Kind").selectOption("user");
   await page.getByLabel("Id", { exact: true }).fill("slow");
   await press(page, "Look up");
-  await lookUp("user", "fast");
+  await lookUp(page, "user", "fast");
   const answered = page.waitForEvent("requestfinished", (request) => request.url().endsWith("/slow"));
   release();
   await answered;
   // The page has read the slow answer by the time that it has read another.
   await page.evaluate(async () => (await fetch("ledger/today")).json());
-  assert.equal(await page.locator("#found h3").first().textContent(), "User fast");
+  assert.equal(await page.locator("#found h3").first().textContent(), "Customer fast");
   await page.unrouteAll();
 });
 
@@ -352,7 +324,12 @@ test("with all pods killed, their cards and their number stay", async () => {
   assert.equal(await page.getByLabel("Number of pods").inputValue(), "3");
   await askForPods(page, 4);
   await shows(page, "#scale-refusal", "No pod answers");
+  assert.match(await lookUp(page, "user", "ann"), /No pod answers/);
+  await showStatement(page, "customer", "ann");
+  await shows(page, "#statement-note", "No pod answers");
   await healthy();
+  await page.locator("main", { hasNotText: "No pod answers" }).waitFor();
+  await shows(page, "#statement-note", "customer ann");
 });
 
 test("a number of pods that cannot be had is refused before the confirmation", async () => {

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { looksRight, openShop, press, shows } from "./shop.js";
+import { PORT, send } from "./console.js";
+import { looksRight, openShop, press, shows, startUp } from "./shop.js";
 
-const PORT = Number(process.env.PORT ?? 9300);
 let shop, page;
 
 before(async () => {
@@ -13,12 +13,6 @@ before(async () => {
   await shows(page, "#verdict-what", "Healthy");
 });
 after(() => shop.close());
-
-async function send(method, path, body) {
-  const answer = await fetch(`http://127.0.0.1:${PORT}/v1/${path}`, { method, body: JSON.stringify(body) });
-  assert.equal(answer.status, 200, path);
-  return answer.json();
-}
 
 test("a cluster that would gain no copies does not grow, and names the way on", async () => {
   await page.getByLabel("Number of pods").fill("3");
@@ -49,14 +43,23 @@ test("the books disagree if the ledger has a payment that no customer of the dem
   await looksRight(page, "books-disagree");
 });
 
-test("no customers come to a real shop, and the page says where to try them", async () => {
+test("no customers come to a real shop, and they come where the page says", async (t) => {
   await send("PUT", "items/MUG-1", { price: "7.25" });
   await press(page, "Start customers");
   await shows(
     page,
     "#try-next",
-    /^No customers can come: this cluster has the item "MUG-1", so it may be a real shop.*kassa up --data kassa-demo/,
+    /^No customers can come: this cluster has the item "MUG-1", so it may be a real shop.*with kassa up /,
   );
   await shows(page, "#customers", "Start customers");
   await looksRight(page, "real-shop");
+
+  // The advice is followed in the directory of the cluster that refuses, which keeps running.
+  const flags = (await page.locator("#try-next").textContent()).match(/kassa up ([^,]+),/)[1].split(" ");
+  const { url, stop } = await startUp(flags, { cwd: shop.cwd, env: { ...process.env, KASSA_CLUSTER_SHARDS: "2" } });
+  t.after(stop);
+  const other = await shop.visit(url);
+  await press(other, "Start customers");
+  await shows(other, "#books", "The books agree");
+  await other.close();
 });

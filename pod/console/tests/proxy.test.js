@@ -127,7 +127,7 @@ test("an id cannot reorder the text around it", async () => {
   await page.getByLabel("Kind").selectOption("user");
   await page.getByLabel("Id", { exact: true }).fill("a`\u202eb");
   await press(page, "Look up");
-  await shows(page, "#found p", 'There is no user "a`\\u202eb"');
+  await shows(page, "#found p", 'There is no customer "a`\\u202eb"');
   await page.close();
 });
 

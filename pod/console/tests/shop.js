@@ -17,6 +17,17 @@ const CHROMIUM = process.env.CHROMIUM ?? execFileSync("sh", ["-c", FIND_CHROMIUM
 /** What has not happened by then never will. */
 const PATIENCE_MS = 60_000;
 
+/** Runs `kassa up` until it has named its console. */
+export async function startUp(flags, options) {
+  const up = spawn(KASSA, ["up", ...flags], { ...options, stdio: ["ignore", "pipe", "inherit"] });
+  process.on("exit", () => up.kill());
+  let url;
+  for await (const line of createInterface(up.stdout)) if ((url = line.match(/console +(\S+)/)?.[1])) break;
+  assert.ok(url, "`kassa up` prints the console's URL");
+  const stop = () => up.kill() && once(up, "exit");
+  return { up, url, stop };
+}
+
 /**
  * Starts `kassa up`. With `rights`, it asks for tokens, and there is one for each. `settings` are variables.
  * With an `archive` of tests/released, the cluster has that release's data and level.
@@ -31,11 +42,8 @@ export async function openShop(port, rights = [], settings = {}, archive = null,
   const token = (right) => run("token", "new", "--right", right, "--name", `${right}-1`);
   const tokens = Object.fromEntries(rights.map((right) => [right, token(right)]));
   const env = { ...process.env, ...settings, ...(rights.length ? { KASSA_API_TOKENS: "tokens" } : {}) };
-  const up = spawn(KASSA, ["up", "--http-port", port, ...flags, ...(archive ? ["--config", "kassa.toml"] : [])], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
-  process.on("exit", () => up.kill());
-  let url;
-  for await (const line of createInterface(up.stdout)) if ((url = line.match(/console +(\S+)/)?.[1])) break;
-  assert.ok(url, "`kassa up` prints the console's URL");
+  const start = () => startUp(["--http-port", port, ...flags, ...(archive ? ["--config", "kassa.toml"] : [])], { cwd, env });
+  let { up, url, stop } = await start();
   const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-gpu", "--host-resolver-rules=MAP *.test 127.0.0.1"] });
   const wrong = [];
   return {
@@ -43,6 +51,7 @@ export async function openShop(port, rights = [], settings = {}, archive = null,
     tokens,
     run,
     up,
+    cwd,
     data: join(cwd, "kassa-data"),
     /** The page, and any tab beside it, may ask only for addresses that begin with `within`. */
     async visit(at = url, within = at, options = {}) {
@@ -55,10 +64,13 @@ export async function openShop(port, rights = [], settings = {}, archive = null,
       await page.goto(at);
       return page;
     },
+    async restart() {
+      await stop();
+      ({ stop } = await start());
+    },
     async close() {
       await browser.close();
-      up.kill();
-      await once(up, "exit");
+      await stop();
       rmSync(cwd, { recursive: true });
       assert.deepEqual(wrong, [], "no script fails, nothing is loaded from elsewhere, and no URL has a token");
     },

@@ -13,6 +13,10 @@ test("looking needs the right read, acting needs operate, and the page keeps no 
   };
   await shows(page, "#login-title", "needs a token");
   await looksRight(page, "token");
+  await press(page, "Cancel");
+  await shows(page, "#verdict-what", "This page needs a token");
+  await looksRight(page, "no-token");
+  await press(page, "Enter a token");
   await logIn("needs the right read", "wrong");
   await logIn("This token is unknown", shop.tokens.read);
   await press(page, "Move leaders off pod 1");

@@ -148,7 +148,7 @@ async fn run_cluster(
         cluster.pods.iter().chain(&cluster.later).cloned().map(Spec::with_faults).collect();
     zones.assign(&mut all_pods);
     let shop = cluster.front.as_ref().map_or_else(|| cluster.http_ports.clone(), |front| vec![front.port]);
-    let demo = Demo::new(all_pods.len(), targets(&shop, token), config.allow_test_data);
+    let demo = Demo::new(all_pods.len(), targets(&shop, token), config.allow_test_data, !args.no_restart);
     let mut running = Running::new(demo.pods.clone());
     console::start(cluster.operator_ports[0], &config, token.cloned(), demo).await?;
     let children = all_pods.iter().chain(cluster.front.iter().map(|front| &front.spec));

@@ -96,7 +96,7 @@ fn the_demo_and_verify_leave_a_shop_in_which_the_tour_and_the_tutorial_work() {
     for name in [reference, &format!("{id}?customer={customer}")] {
         let found = json(console, &format!("GET /lookup/order/{name}"));
         assert_eq!(
-            [&found["state"]["id"], &found["state"]["total"]],
+            [&found["order"]["id"], &found["order"]["total"]],
             [&order["id"], &order["total"]],
             "{found}"
         );

@@ -10,7 +10,7 @@ use serde_json::json;
 use std::process::Command;
 
 const VARIABLE: &str = "KASSA_ALLOW_TEST_DATA";
-const NEW_CLUSTER: &str = "kassa up --data kassa-demo";
+const NEW_CLUSTER: &str = "kassa up --temporary --free-ports";
 const BENCH: &str = "bench --seconds=1 --clients=2 --items=5 --users=5";
 const VERIFY: &str = "verify --orders=10 --clients=2";
 const BATCHES: [&str; 3] =

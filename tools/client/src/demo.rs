@@ -50,6 +50,8 @@ pub enum Fault {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct State {
     faults: BTreeMap<u16, Fault>,
+    /// Whether a pod that has died is started again.
+    restarts: bool,
     customers: bool,
     /// The error that has stopped the simulated customers, if any.
     problem: Option<String>,
@@ -89,13 +91,18 @@ pub struct Demo {
 
 impl Demo {
     #[must_use]
-    pub fn new(pods: usize, shop: Vec<impl Into<Target>>, allows_test_data: bool) -> Arc<Self> {
+    pub fn new(
+        pods: usize,
+        shop: Vec<impl Into<Target>>,
+        allows_test_data: bool,
+        restarts: bool,
+    ) -> Arc<Self> {
         Arc::new(Self {
             pods: (0..pods).map(|_| Remote::default()).collect(),
             shop: shop.into_iter().map(Into::into).collect(),
             allows_test_data,
             program: std::env::current_exe().unwrap_or_default(),
-            state: Mutex::default(),
+            state: Mutex::new(State { restarts, ..State::default() }),
         })
     }
 
@@ -166,8 +173,7 @@ impl Demo {
             && let Some(why) = test_data::why_not(&self.shop).await?
         {
             return Err(format!(
-                "{why}. Start a test cluster with \"kassa up --data kassa-demo --http-port 8400\", and open its console at \
-                 http://127.0.0.1:8499"
+                "{why}. Start a new test cluster with `kassa up --temporary --free-ports`, and open the console that it names"
             ));
         }
         Customers::open(&self.shop).await

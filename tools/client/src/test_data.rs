@@ -61,7 +61,7 @@ pub async fn check_cluster(targets: &[Target]) -> Result<(), Failure> {
     }
     let Some(why) = why_not(targets).await.map_err(fail::impossible)? else { return Ok(()) };
     Err(fail::impossible(format!(
-        "{why}\nstart a test cluster with `kassa up --data kassa-demo --http-port 8400`, and use `--data kassa-demo` here; \
+        "{why}\nstart a new test cluster with `kassa up --temporary --free-ports`, and give its URL to `--url` here; \
          or set {VARIABLE}=true to add test data anyway"
     )))
 }

@@ -9,6 +9,8 @@ import { describeParts, describeVoidedParts, isAboveZero, SETTLED } from "./refu
 import { present } from "./wording";
 
 const KINDS: Record<string, string> = {
+  "batch.loaded": "Test data loaded",
+  "history.forked": "History forked",
   "customer.opened": "Customer created",
   "wallet.adjusted": "Wallet adjusted",
   "order.held": "Order placed",

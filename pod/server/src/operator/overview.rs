@@ -122,9 +122,9 @@ impl PodDetails {
     }
 }
 
-/// One point of the console's charts: the second since 1970, the number of checkouts by outcome, and their p50 and p99 latency
-/// in microseconds.
-pub type Point = (u64, [u64; 5], [Option<u64>; 2]);
+/// One point of the console's charts: the second since 1970, the number of checkouts by outcome, their p50 and p99 latency
+/// in microseconds, and whether the counts of a pod that may have sold are missing.
+pub type Point = (u64, [u64; 5], [Option<u64>; 2], bool);
 
 /// Sales by second and pod. A pod's sales stay in the history after the pod dies.
 #[derive(Debug, Default)]
@@ -133,22 +133,29 @@ pub struct History(BTreeMap<(u64, u8), Sales>);
 impl History {
     pub fn add(&mut self, now_s: u64, reports: &[Report]) {
         for report in reports {
-            self.0.extend(report.sales.iter().map(|(&second, &sales)| ((second, report.status.pod), sales)));
+            self.0.extend(
+                report.sales.iter().map(|(&second, sales)| ((second, report.status.pod), sales.clone())),
+            );
         }
         self.0 = self.0.split_off(&(now_s.saturating_sub(HISTORY_S), 0));
     }
 
-    /// Returns one chart point for each second from `since_s` on, summed over all pods. Seconds without checkouts are left out.
+    /// Returns one chart point for each second from `since_s` on, summed over all pods. Seconds that no pod has told are left out.
     pub fn points(&self, since_s: u64) -> Vec<Point> {
         let mut sums: BTreeMap<u64, Sales> = BTreeMap::new();
         for (&(second, _), sales) in self.0.range((since_s, 0)..) {
             let sum = sums.entry(second).or_default();
             sum.outcomes = std::array::from_fn(|at| sum.outcomes[at] + sales.outcomes[at]);
             sum.took.add(&sales.took);
+            sum.coordinators.extend(&sales.coordinators);
         }
-        sums.into_iter()
-            .map(|(second, it)| (second, it.outcomes, [50, 99].map(|p| it.took.percentile(p))))
-            .collect()
+        let point = |(second, Sales { outcomes, took, coordinators })| {
+            // A pod without payment shards names no coordinators, and cannot tell alone that nothing was sold.
+            let lacks_counts = coordinators.is_empty()
+                || coordinators.into_iter().any(|pod| !self.0.contains_key(&(second, pod)));
+            (second, outcomes, [50, 99].map(|p| took.percentile(p)), lacks_counts)
+        };
+        sums.into_iter().map(point).collect()
     }
 }
 
@@ -159,14 +166,31 @@ mod tests {
     #[test]
     fn a_second_counts_once_for_each_pod_until_it_is_too_old() {
         let report = |pod, sold| {
-            let sales = [(10, Sales { outcomes: [sold, 0, 0, 0, 0], ..Sales::default() })].into();
+            let sales =
+                Sales { outcomes: [sold, 0, 0, 0, 0], coordinators: [0, 1].into(), ..Sales::default() };
+            let sales = [(10, sales)].into();
             Report { status: Status { pod, ..Status::default() }, sales, ..Report::default() }
         };
         let mut history = History::default();
         history.add(10, &[report(0, 5), report(1, 7)]);
         history.add(11, &[report(0, 5)]);
-        assert_eq!(history.points(0), [(10, [12, 0, 0, 0, 0], [None, None])]);
+        assert_eq!(history.points(0), [(10, [12, 0, 0, 0, 0], [None, None], false)]);
         history.add(11 + HISTORY_S, &[]);
         assert_eq!(history.points(0), []);
+    }
+
+    #[test]
+    fn a_second_lacks_counts_until_each_of_its_coordinators_has_told_it() {
+        let report = |pod, second| {
+            let sales = [(second, Sales { coordinators: [0].into(), ..Sales::default() })].into();
+            Report { status: Status { pod, ..Status::default() }, sales, ..Report::default() }
+        };
+        let lacks = |history: &History| history.points(0).iter().map(|point| point.3).collect::<Vec<_>>();
+        let mut history = History::default();
+        // Pod 1 does not tell second 10, but has sold nothing.
+        history.add(11, &[report(0, 10), report(1, 11)]);
+        assert_eq!(lacks(&history), [false, true]);
+        history.add(12, &[report(0, 11)]);
+        assert_eq!(lacks(&history), [false, false]);
     }
 }

@@ -42,6 +42,7 @@ pub struct Report {
     /// Whether the cluster runs with `checkout.commit = "blocking"`, a two-phase commit that exists for comparisons. Such a
     /// cluster keeps no ledger.
     pub is_blocking: bool,
+    /// By the time at which the second ended. A second is missing if the pod did not run through all of it.
     pub sales: BTreeMap<u64, Sales>,
     /// How to reach this pod's operators' port.
     pub contact: Option<Contact>,
@@ -76,13 +77,27 @@ pub struct Disk {
 }
 
 /// The checkouts of one second.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sales {
     /// The number of checkouts by outcome: sold, out of stock, too little credit, otherwise refused, and failed. The first four
     /// count checkouts that this pod coordinated. The last counts this pod's 429 and 5xx answers, some of which nginx may have
     /// retried at another pod.
     pub outcomes: [u64; 5],
     pub took: Histogram,
+    /// The pods that may have coordinated checkouts in this second, as far as this pod knows. The cluster's count needs all theirs.
+    #[serde(default)]
+    pub coordinators: BTreeSet<u8>,
+}
+
+impl Sales {
+    /// What has happened between two totals.
+    pub(super) fn since(&self, earlier: &Self) -> Self {
+        Self {
+            outcomes: std::array::from_fn(|at| self.outcomes[at].saturating_sub(earlier.outcomes[at])),
+            took: self.took.since(&earlier.took),
+            coordinators: &self.coordinators | &earlier.coordinators,
+        }
+    }
 }
 
 /// Keeps one report for each pod, in order of pod number. The input may have several reports of one pod, each forwarded by a

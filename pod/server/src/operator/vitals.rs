@@ -4,11 +4,12 @@ use super::metrics::Sources;
 use super::process;
 use super::report::{Contact, Disk, HISTORY_S, Report, Sales, Usage};
 use kassa_api::trace_sampler::is_failure;
+use kassa_contract::status::Status;
 use kassa_protocols::collect::CollectTree;
 use kassa_runtime::clock::{span, wall_us};
 use kassa_runtime::faults::SlowDisk;
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
@@ -74,7 +75,7 @@ impl Vitals {
             let (before, wall, after) = (clock.now(), wall_us(), clock.now());
             (wall.wrapping_sub(before.0), after.since(before).0)
         };
-        let (mut counted, mut known) = (Sales::default(), offset());
+        let (mut counted, mut counted_at, mut known) = (Sales::default(), 0, offset());
         loop {
             tokio::time::sleep(Duration::from_micros(SECOND_US - wall_us() % SECOND_US)).await;
             let now = offset();
@@ -84,26 +85,32 @@ impl Vitals {
             }
             known = now;
             let (total, second) = (self.total(), wall_us() / SECOND_US);
+            if second == counted_at {
+                // The timer has fired before the wall clock's second was full.
+                continue;
+            }
             let mut sales = self.sales.lock();
             sales.retain(|at, _| at.abs_diff(second) < HISTORY_S);
-            if total != counted {
-                let outcomes =
-                    std::array::from_fn(|at| total.outcomes[at].saturating_sub(counted.outcomes[at]));
-                sales.insert(second, Sales { outcomes, took: total.took.since(&counted.took) });
+            // After a start, a pause or a jump of the clock, the difference is not that of one second.
+            if second == counted_at + 1 {
+                sales.insert(second, total.since(&counted));
             }
-            counted = total;
+            (counted, counted_at) = (total, second);
         }
     }
 
-    /// All checkouts and purchases since the start.
+    /// All checkouts and purchases since the start, and the pods that may coordinate them now.
     fn total(&self) -> Sales {
         let figures = self.sources.handle.board().newest();
+        let coordinators =
+            figures.as_ref().map(|(_, figures)| coordinators(&figures.status)).unwrap_or_default();
         let it = figures.map(|(_, figures)| figures.node.counts.checkouts).unwrap_or_default();
         let http = self.sources.shop.request_metrics().read();
         let failed =
             http.sales.iter().filter(|(status, _)| is_failure(**status)).map(|(_, count)| count).sum();
         let took = http.sale_durations;
-        Sales { outcomes: [it.committed, it.out_of_stock, it.insufficient_credit, it.refused, failed], took }
+        let outcomes = [it.committed, it.out_of_stock, it.insufficient_credit, it.refused, failed];
+        Sales { outcomes, took, coordinators }
     }
 
     /// Builds the pod's report, with the sales of the last `seconds`. Returns `None` before the event loop runs.
@@ -148,7 +155,7 @@ impl Vitals {
                 .sales
                 .lock()
                 .range(now_s.saturating_sub(seconds)..)
-                .map(|(&at, &it)| (at, it))
+                .map(|(&at, it)| (at, it.clone()))
                 .collect_tree(),
             contact: Some(self.contact.clone()),
         })
@@ -173,6 +180,15 @@ impl Vitals {
         }
         Disk { sync_us, ..probes.done.back().map(|(_, disk)| disk.clone()).unwrap_or_default() }
     }
+}
+
+/// The leaders of the payment shards. If this pod knows no leader of a shard, it may be cut off from one: any replica may lead.
+fn coordinators(status: &Status) -> BTreeSet<u8> {
+    let payment = status.shards.iter().filter(|shard| shard.module == "payment");
+    payment
+        .flat_map(|shard| shard.leader.as_ref().map_or(&shard.replicas[..], std::slice::from_ref))
+        .copied()
+        .collect_tree()
 }
 
 /// Times the sync of a temporary file in `dir`, and measures the used and free space.

@@ -71,8 +71,8 @@ fn open_orders_in_euros_survive_a_restore_to_more_shards() {
     eventually("the metrics have the sale", || {
         shows("/metrics", "kassa_sold_by_currency_total{currency=\"EUR\"} 92")
     });
-    let north = r#"{"available":"3","committed":"2","held":"1","location":"=north","#;
-    assert!(shows("/lookup/item/COAT", north) && shows("/lookup/user/ann", "30 EUR"));
+    let north = r#""=north":{"available":3,"reserved":0,"held":1,"committed":2,"#;
+    assert!(shows("/lookup/item/COAT", north) && shows("/lookup/user/ann", r#""EUR":"30""#));
 
     let told = expect(0, &mut shop.restore("new", &["--shards", "5", "--without-carts"]));
     assert!(told.contains("order \"open\" of \"ann\": 32 EUR, until"), "{told}");

@@ -22,6 +22,8 @@ pub const CORRECTED: &[(&str, &str)] = &[
     ("surface/torture.json", ".bin_ms"),
     ("surface/torture.json", ".told_and_failed_per_bin"),
     ("surface/torture.json", ".after_the_faults.throughput_back_after_ms"),
+    // `/lookup/user` has the wallet under `customer`, as `/v1` shows it.
+    ("surface/get-lookup.json", ".state.credit:"),
     // These were raised to the lowest value that works, and are now refused.
     ("surface/keys.txt", "timing.election_ms=3:"),
     ("surface/keys.txt", "timing.election_ms=5:"),

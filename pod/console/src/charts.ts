@@ -50,7 +50,7 @@ function shadeTroubles(plot: uPlot) {
   ctx.save();
   Object.assign(ctx, { textAlign: "left", textBaseline: "bottom" });
   for (const [second, what] of troubles) {
-    if (x(second - 1) < bbox.left) continue;
+    if (x(second - 1) < bbox.left || second > now) continue;
     ctx.fillStyle = color("shade")();
     ctx.fillRect(x(second - 1), bbox.top, x(second) - x(second - 1), bbox.height);
     const { width } = ctx.measureText(`${what}  `);
@@ -117,8 +117,8 @@ export function remember(newer: Point[]) {
 }
 
 export function advance(second: number, trouble?: string) {
-  // An event may skip a second.
-  for (let at = Math.max(now + 1, second - 2); trouble && at <= second; at++) troubles.set(at, trouble);
+  // The trouble is newer than the charts' last second. An event may skip a second.
+  for (let at = Math.max(now + 2, second - 1); trouble && at <= second + 1; at++) troubles.set(at, trouble);
   now = second;
   for (const old of [points, troubles]) old.forEach((_, at) => at < now - KEPT_S && old.delete(at));
   draw();

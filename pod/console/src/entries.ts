@@ -15,7 +15,7 @@ function balanceNote({ account, held, committed }: Entry) {
 }
 
 export function entryRow(entry: Entry, time: string, name: Node | string) {
-  const balance = entryBalance(entry);
+  const [amount, balance] = [entryAmount(entry), entryBalance(entry)];
   const note = balance && balanceNote(entry);
   return make("tr", "",
     make("td", "", time),
@@ -23,5 +23,5 @@ export function entryRow(entry: Entry, time: string, name: Node | string) {
     make("td", "", entryTitle(entry)),
     make("td", "amount", entryChange(entry) || "–"),
     make("td", "amount", balance || "–", ...(note ? [" ", make("small", "", note)] : [])),
-    make("td", "details", present(entryAmount(entry), ...entryDetails(entry), entry.actor && `by ${isolate(entry.actor)}`).join(" · ")));
+    make("td", "details", present(amount && `Amount: ${amount}`, ...entryDetails(entry), entry.actor && `by ${isolate(entry.actor)}`).join(" · ")));
 }

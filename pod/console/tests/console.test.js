@@ -115,7 +115,7 @@ test("today's sums, the events and a statement show a sale and its refund", asyn
   await shows(page, "#event-rows tr", "Sold");
   await page.locator("#event-rows tr", { hasText: "Cart cancelled" }).getByRole("button", { name: user_id }).click();
   await shows(page, "#statement-note", `The customer ${user_id}, newest first.`);
-  assert.equal((await statementRows(page))[1], `${order_id} | Cart paid | −1,200,000.000000000000000001 | 799,999.999999999999999999 | 1,200,000.000000000000000001`);
+  assert.equal((await statementRows(page))[1], `${order_id} | Cart paid | −1,200,000.000000000000000001 | 799,999.999999999999999999 | Amount: 1,200,000.000000000000000001`);
   assert.match(await page.locator("#statement-rows td").first().textContent(), /^20\S+ [\d:.]{12}$/);
   await press(page, "Older entries");
   await shows(page, "#statement-rows tr:last-child", "Customer created");
@@ -143,9 +143,9 @@ test("a card order shows its total, a small debit its sign, and an order of /v1 
   assert.deepEqual((await statementRows(page)).slice(0, 5), [
     " | Wallet adjusted | −0.75 | 999.25 | fee",
     " | Wallet adjusted | +1,000.00 | 1,000.00 | gift",
-    "1001 | Refund | – | 0.00 | 0.50 · 0.50 for the shop's program to pay to the card · late",
-    "1001 | Order paid | – | 0.00 | 14.85 · Paid by card: 14.85",
-    "1001 | Order placed | – | 0.00 | 14.85 · Due by card: 14.85",
+    "1001 | Refund | – | 0.00 | Amount: 0.50 · 0.50 for the shop's program to pay to the card · late",
+    "1001 | Order paid | – | 0.00 | Amount: 14.85 · Paid by card: 14.85",
+    "1001 | Order placed | – | 0.00 | Amount: 14.85 · Due by card: 14.85",
   ]);
 
   const order = /Paid, Partly refunded.*pay_81.*POST\nUnits\n3\nPrice\n4\.95.*Total\n14\.85\nRefunded\n−0\.50.*payment\/\d+.*Refunded 0\.50.*Reason: late · Id: r1/s;

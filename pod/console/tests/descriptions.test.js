@@ -45,8 +45,8 @@ test("a statement tells the wallet's part from the card's, and has whole reasons
   await sell("ann");
   await showStatement(page, "customer", "ann");
   assert.deepEqual(await statementRows(page), [
-    "1001 | Order paid | – | €37.50 | €83.00 · Paid by card: €70.50 · Paid from wallet: €12.50",
-    "1001 | Order placed | −€12.50 | €37.50 | €83.00 · Due by card: €70.50 · Paid from wallet: €12.50",
+    "1001 | Order paid | – | €37.50 | Amount: €83.00 · Paid by card: €70.50 · Paid from wallet: €12.50",
+    "1001 | Order placed | −€12.50 | €37.50 | Amount: €83.00 · Due by card: €70.50 · Paid from wallet: €12.50",
     ` | Wallet adjusted | +€50.00 | €50.00 | ${REASON}`,
     " | Customer created | – | – | ",
   ]);
@@ -101,7 +101,7 @@ test("a chargeback is not called a refund, and a voided refund keeps its parts",
   const both = async () => [await lookUp(page, "order", ref), await inOffice(`orders/${ref}`)];
   const disputed = await both();
   allSay(disputed, ["Chargeback or provider's refund of €20.00", "Given back by the provider −€20.00"]);
-  for (const text of disputed) assert.doesNotMatch(text, /Refunded/);
+  for (const text of disputed) assert.doesNotMatch(text, /refunded/i);
 
   await send("POST", `orders/${ref}/refunds/dispute/void`, { reason: "won" });
   await send("PUT", `orders/${ref}/refunds/r1`, { amount: "75", reason: "broken" });

@@ -9,6 +9,8 @@ import { present, type Term, totalQuantity } from "./wording";
 
 export type Tone = "" | "good" | "busy" | "warn" | "bad";
 
+const GIVEN_BACK = "Given back by the provider";
+
 const STATUSES: Record<string, [string, Tone]> = {
   held: ["Unpaid", "warn"],
   paid: ["Paid", "good"],
@@ -20,6 +22,14 @@ const STATUSES: Record<string, [string, Tone]> = {
   cancelled: ["Cancelled", ""],
 };
 
+/** The part of `refunded` that the provider had already given back, as for a chargeback. */
+const settledSum = ({ refunds }: Order) => sum(refunds.map(({ settled_amount = "0" }) => exact(settled_amount)));
+
+function refundStatus(order: Order) {
+  const [full, partial] = settledSum(order) === exact(order.refunded) ? [GIVEN_BACK, "Partly given back"] : ["Refunded", "Partly refunded"];
+  return isRefundedInFull(order) ? full : partial;
+}
+
 export function statusesOf(order: Order) {
   const state = order.fulfilment ?? order.state;
   const [text, tone] = STATUSES[state] ?? [state, ""];
@@ -27,7 +37,7 @@ export function statusesOf(order: Order) {
   return present<[text: string, tone: Tone]>(
     // Green says that nothing is left to do.
     order.replaced_by ? ["Replaced", ""] : [text, mayOwe && tone === "good" ? "" : tone],
-    order.refunded !== "0" && [isRefundedInFull(order) ? "Refunded" : "Partly refunded", "bad"],
+    order.refunded !== "0" && [refundStatus(order), "bad"],
     mayOwe && ["Money may be owed", "warn"],
   );
 }
@@ -66,7 +76,7 @@ export function lineFigures(order: Order): [title: string, cell: (line: OrderLin
 export function orderSums(order: Order) {
   const show = (amount: string | bigint) => money(amount, order.currency);
   const discounts = sum([order, ...order.lines].map(({ discount }) => exact(discount)));
-  const settled = sum(order.refunds.map(({ settled_amount = "0" }) => exact(settled_amount)));
+  const settled = settledSum(order);
   const refunded = exact(order.refunded) - settled;
   return present<Term>(
     ["Subtotal", show(sum(order.lines.map(price)))],
@@ -74,7 +84,7 @@ export function orderSums(order: Order) {
     order.currency && [taxTitle(order), show(order.tax)],
     ["Total", show(order.total)],
     refunded > 0n && ["Refunded", show(-refunded)],
-    settled > 0n && ["Given back by the provider", show(-settled)],
+    settled > 0n && [GIVEN_BACK, show(-settled)],
     order.refunded !== "0" && ["After refunds", show(amountLeft(order))],
   );
 }

@@ -18,7 +18,7 @@ const range = byId<HTMLSelectElement>("range");
 let unknown: number[] = [];
 // Not in index.html, which may come from another release during a rolling upgrade.
 const unknownNote = Object.assign(make("p", "muted"), { id: "unknown" });
-byId("outcomes").closest(".columns")!.after(unknownNote);
+byId("sales-title").after(unknownNote);
 let now = Math.floor(Date.now() / 1000);
 
 const color = (name: string) => () => getComputedStyle(document.body).getPropertyValue(`--${name}`);

@@ -74,6 +74,15 @@ test("a customer is called so, and has no credit of 0 beside the wallet", async 
   await shows(page, "#statement-note", "There is no customer nobody.");
 });
 
+test("the release of an id that was never placed has no amount", async () => {
+  await send("PUT", "customers/gus", {});
+  await send("PUT", "customers/gus/adjustments/gift", { delta: "5", reason: "gift" });
+  await send("POST", "customers/gus/orders/never/release", {});
+  await showStatement(page, "customer", "gus");
+  assert.equal((await statementRows(page))[0], "never | Hold released | – | 5.00 | ");
+  assert.match(await lookUp(page, "order", "never", "gus"), /released before any purchase arrived.*History\nReleased /s);
+});
+
 test("an item's statement has the units of all its locations, and leads to theirs", async () => {
   await showStatement(page, "item", "LAMP");
   assert.equal(await page.locator("#statement-note + *").textContent(), "On hand: 1,507. Each location has its own statement: 0 in Main stock, 1,500 in berlin, 7 in york.");

@@ -83,8 +83,10 @@ function partsOfAmount(entry: Entry) {
 const hasMoney = ({ currency, amount, delta, balance }: Entry) => !!currency || [amount, delta, balance].some(isAboveZero);
 
 /** The total of an order or a cart, or the sum that is refunded or voided. A shipment moves no money. */
-export const entryAmount = (entry: Entry) =>
-  entry.amount && !entry.shipment && hasMoney(entry) ? money(entry.currency_amount ?? entry.amount, entry.currency) : "";
+export function entryAmount({ kind, order, shipment, amount, currency, currency_amount }: Entry) {
+  const wasNeverPlaced = kind === "order.released" && order?.version === 1;
+  return amount && !shipment && !wasNeverPlaced ? money(currency_amount ?? amount, currency) : "";
+}
 
 /** Money in a customer's entry, and otherwise units. */
 const quantity = (entry: Entry, size: string) => (entry.account?.type === "customer" ? money(size, entry.currency) : count(BigInt(size)));

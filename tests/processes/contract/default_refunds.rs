@@ -151,7 +151,7 @@ fn an_order_in_doubt_has_a_default_only_for_all_remaining_units_after_refunds_th
             if expected.is_some() {
                 assert_eq!(sale.refund("a", units(count)), answer, "the repeat of {case}");
             } else {
-                needs_amount(answer, "still owed");
+                needs_amount(answer, "these units");
                 has(sale.refund("a", with(units(count), amount("1"))), json!({"state": "paid"}));
             }
         }

@@ -3,8 +3,8 @@
 
 use super::*;
 use kassa_contract::currency::Currency;
+use kassa_contract::ledger::LedgerTime;
 use kassa_contract::orders::{Line, LineName, Returned, Void};
-use kassa_contract::time::LedgerTime;
 
 /// The longest history that is tried.
 const STEPS: usize = 4;

@@ -60,7 +60,7 @@ fn parse(text: &str, now: &ZonedDateTime) -> Result<ZonedDateTime, &'static str>
     let lower = text.to_ascii_lowercase();
     if lower == "now" {
         return Ok(now.clone());
-    } else if lower.ends_with("ago") {
+    } else if lower.split_whitespace().next_back() == Some("ago") {
         if has_word(text, "M") {
             return Err("M may be months or minutes: write mo or min");
         }
@@ -158,5 +158,24 @@ mod tests {
         }
         assert!(read("2026-10-25 02:30").unwrap_err().contains("twice or never"));
         assert_eq!(["10m ago", "14:05", "2026-03-01 14:05"].map(is_relative), [true, true, false]);
+    }
+
+    #[test]
+    fn every_zone_is_read_in_every_form() {
+        let now: ZonedDateTime = "2026-03-02T12:00:00+00:00[UTC]".parse().unwrap();
+        let zones: Vec<_> = jiff::tz::db().available().map(|name| name.to_string()).collect();
+        assert!(zones.iter().any(|zone| zone == "America/Chicago"));
+        for zone in &zones {
+            for time in ["2026-03-01 18:00", "2026-03-01T18:00:30", "2026-03-01", "18:00", "yesterday 18:00"]
+            {
+                for name in [zone.clone(), zone.to_lowercase()] {
+                    let text = format!("{time} {name}");
+                    let read = parse(&text, &now).map(|it| it.time_zone().iana_name().map(str::to_owned));
+                    assert_eq!(read, Ok(Some(zone.clone())), "{text}");
+                    assert_eq!(is_relative(&text), !time.starts_with("2026"), "{text}");
+                    assert!(!has_word(&text, "m"), "a trim would refuse {text}");
+                }
+            }
+        }
     }
 }

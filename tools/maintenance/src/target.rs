@@ -205,6 +205,23 @@ impl Store {
         written.map_err(|error| self.unavailable(&error))
     }
 
+    async fn put_manifest(&self, bytes: Bytes) -> Result<PutResult> {
+        // Check even before a conditional write, because some servers, such as Garage, ignore the condition and report success.
+        self.check_unchanged().await?;
+        match &self.backend {
+            Backend::Directory { .. } => self.put(MANIFEST, bytes).await,
+            Backend::Bucket(bucket) => self.replace_in_bucket(bucket, bytes).await,
+        }
+    }
+
+    /// The version of the stored manifest, if it has exactly these bytes.
+    async fn version_with(&self, bytes: &Bytes) -> Result<Option<UpdateVersion>> {
+        let Some(found) = self.get(MANIFEST).await? else { return Ok(None) };
+        let version = version_of(&found);
+        let stored = found.bytes().await.map_err(|error| self.unavailable(&error))?;
+        Ok((stored == bytes).then_some(version))
+    }
+
     /// Fails if the manifest is not the one that this store last read or wrote.
     async fn check_unchanged(&self) -> Result<()> {
         // Use GET, because the answer to a HEAD has no body that could explain an error.
@@ -212,8 +229,7 @@ impl Store {
         if found == self.version.borrow().as_ref().and_then(|it| it.e_tag.clone()) {
             return Ok(());
         }
-        // Report a temporary error, because a retry of this writer's own request may have caused the change. The next read
-        // of the manifest shows whether another writer has taken over.
+        // The error is temporary. The next read of the manifest shows whether another writer has taken over.
         Err(Error::Unavailable(format!(
             "{MANIFEST} has changed meanwhile: another `kassa backup` may write there"
         )))
@@ -260,6 +276,10 @@ impl Store {
     }
 }
 
+fn version_of(found: &GetResult) -> UpdateVersion {
+    UpdateVersion { e_tag: found.meta.e_tag.clone(), version: found.meta.version.clone() }
+}
+
 fn toggle_quotes(version: UpdateVersion) -> UpdateVersion {
     let toggle = |tag: String| if tag.contains('"') { tag.replace('"', "") } else { format!("\"{tag}\"") };
     UpdateVersion { e_tag: version.e_tag.map(toggle), ..version }
@@ -280,10 +300,7 @@ impl Target for Store {
     async fn read(&self, name: &str) -> Result<Option<Bytes>> {
         let found = self.get(name).await?;
         if name == MANIFEST {
-            let version = found
-                .as_ref()
-                .map(|it| UpdateVersion { e_tag: it.meta.e_tag.clone(), version: it.meta.version.clone() });
-            self.version.replace(version);
+            self.version.replace(found.as_ref().map(version_of));
         }
         let Some(found) = found else { return Ok(None) };
         if let GetResultPayload::File(file, _) = found.payload {
@@ -307,16 +324,24 @@ impl Target for Store {
     }
 
     async fn replace_manifest(&self, bytes: Bytes) -> Result<()> {
+        // These bytes have the writer's own number, so nobody else has written them.
+        self.claim_manifest(bytes).await.map(drop)
+    }
+
+    async fn claim_manifest(&self, bytes: Bytes) -> Result<bool> {
         failpoint::hit("backup.before-manifest");
-        // Check even before a conditional write, because some servers, such as Garage, ignore the condition and report success.
-        self.check_unchanged().await?;
-        let written = match &self.backend {
-            Backend::Directory { .. } => self.put(MANIFEST, bytes).await?,
-            Backend::Bucket(bucket) => self.replace_in_bucket(bucket, bytes).await?,
+        let written = self.put_manifest(bytes.clone()).await;
+        let is_confirmed = written.is_ok();
+        let version = match (written, &self.backend) {
+            (Ok(written), _) => written.into(),
+            // The server may have stored the manifest, and its answer was lost.
+            (Err(error), Backend::Bucket(_)) => self.version_with(&bytes).await?.ok_or(error)?,
+            // After a failed fsync, a file can be read although it is not durable.
+            (Err(error), Backend::Directory { .. }) => return Err(error),
         };
-        self.version.replace(Some(written.into()));
+        self.version.replace(Some(version));
         failpoint::hit("backup.after-manifest");
-        Ok(())
+        Ok(is_confirmed)
     }
 
     async fn list(&self) -> Result<Vec<String>> {

@@ -44,6 +44,12 @@ pub trait Target {
     /// Writes [`MANIFEST`], unless somebody else has written it since this target last read or wrote it.
     async fn replace_manifest(&self, bytes: Bytes) -> Result<()>;
 
+    /// Like [`Self::replace_manifest`], for bytes that another writer may send too. Returns `false` if the target has these
+    /// bytes now, but has not confirmed that this call wrote them.
+    async fn claim_manifest(&self, bytes: Bytes) -> Result<bool> {
+        self.replace_manifest(bytes).await.map(|()| true)
+    }
+
     /// The names of all files below [`FILES`].
     async fn list(&self) -> Result<Vec<String>>;
 

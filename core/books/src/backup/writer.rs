@@ -20,6 +20,8 @@ use std::cell::{Cell, RefCell};
 
 /// S3 takes tens of milliseconds for each deletion.
 const DELETIONS_AT_ONCE: usize = 16;
+/// How many writer numbers a process tries, while the target stores each without confirming it.
+const CLAIMS_MAX: usize = 5;
 
 pub struct Writer<'a, T> {
     pub(super) target: &'a T,
@@ -95,8 +97,7 @@ impl<'a, T: Target> Writer<'a, T> {
             manifest.origin = origin.clone();
         }
         check_origin(&manifest, origin)?;
-        manifest.writer += 1;
-        target.replace_manifest(manifest.encode()).await?;
+        claim_number(target, &mut manifest).await?;
 
         // `compare_files` normally checks only sizes. But an older history (range of restorable time) may have been
         // abandoned because a file of its newest entries was corrupt at the right size. Have those files' checksums
@@ -417,6 +418,22 @@ impl<'a, T: Target> Writer<'a, T> {
         }
         Ok(())
     }
+}
+
+/// Stores the manifest with a writer number that no other process has.
+///
+/// Two processes that start at once send the same bytes, so finding those bytes in the target does not show whose number it is.
+/// A number that the target has not confirmed is therefore skipped.
+async fn claim_number(target: &impl Target, manifest: &mut Manifest) -> Result<()> {
+    for _ in 0..CLAIMS_MAX {
+        manifest.writer += 1;
+        if target.claim_manifest(manifest.encode()).await? {
+            return Ok(());
+        }
+    }
+    Err(Error::Unavailable(format!(
+        "the server has stored {MANIFEST} {CLAIMS_MAX} times, and has confirmed none of these writes: try again later"
+    )))
 }
 
 /// Starts a new history (an unbroken range of restorable time), which will copy each ledger from its oldest stored entry.

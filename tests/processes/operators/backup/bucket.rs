@@ -32,6 +32,8 @@ pub struct State {
     pub ignores_conditions: bool,
     /// Says whether the connection is lost in the middle of the answer to this request.
     pub breaks_off: Box<dyn FnMut(&Parts) -> bool + Send>,
+    /// Sees each request that was carried out, and may replace its answer with an error.
+    pub late_quirk: Box<Quirk>,
     /// The objects as another writer leaves them during the next upload of a data file.
     pub overtaken_by: Option<BTreeMap<String, Bytes>>,
 }
@@ -53,6 +55,7 @@ impl Bucket {
             upload_headers: Vec::new(),
             ignores_conditions: false,
             breaks_off: Box::new(|_| false),
+            late_quirk: Box::new(|_| None),
             overtaken_by: None,
         };
         let state = Arc::new(Mutex::new(state));
@@ -135,7 +138,7 @@ impl State {
                 .header("last-modified", "Sun, 01 Mar 2026 00:00:00 GMT")
                 .body(stored.clone().into())
         };
-        Ok(response.unwrap())
+        (self.late_quirk)(request).map_or(Ok(response.unwrap()), Err)
     }
 
     fn listing(&self, query: &str) -> String {

@@ -5,6 +5,8 @@ use super::bucket::{Bucket, PRECONDITION_FAILED, Refusal, header};
 use crate::operators::certificates::self_signed;
 use axum::http::Method;
 use axum::http::request::Parts;
+use kassa_books::backup::MANIFEST;
+use kassa_books::backup::format::Manifest;
 use kassa_testkit::{Process, eventually, expect, kassa};
 use std::collections::BTreeSet;
 use std::fs;
@@ -113,6 +115,60 @@ fn reads_and_listings_whose_answers_break_off_are_repeated() {
         expect(0, &mut command);
     }
     assert!(expect(0, &mut audit(&shop, &bucket)).contains("with 1 checkouts"));
+}
+
+fn writes_manifest(request: &Parts) -> bool {
+    request.method == Method::PUT && request.uri.path().ends_with(MANIFEST)
+}
+
+fn writer_number(bucket: &Bucket) -> u64 {
+    Manifest::decode(&bucket.state().objects[&format!("a/{MANIFEST}")]).unwrap().writer
+}
+
+#[test]
+fn a_backup_recognizes_its_own_manifest_whichever_answer_is_lost() {
+    let (shop, mut sold) = (Shop::start(1), 0);
+    for breaks_off in [false, true] {
+        // A new backup writes the manifest twice, and the next command three times.
+        for lost in 1..=5 {
+            let (bucket, writes) = (Bucket::start(None), Arc::new(AtomicU32::new(0)));
+            let count = writes.clone();
+            let is_lost = move |request: &Parts| {
+                writes_manifest(request) && count.fetch_add(1, Ordering::Relaxed) + 1 == lost
+            };
+            if breaks_off {
+                bucket.state().breaks_off = Box::new(is_lost);
+            } else {
+                bucket.state().late_quirk =
+                    Box::new(move |it| is_lost(it).then_some((500, "InternalError", "")));
+            }
+            expect(0, &mut backup(&shop, &bucket, &[]));
+            sold += 1;
+            shop.buy(&sold.to_string());
+            expect(0, &mut backup(&shop, &bucket, &[]));
+            assert!(writes.load(Ordering::Relaxed) >= lost);
+            assert!(expect(0, &mut audit(&shop, &bucket)).contains(&format!("with {sold} checkouts")));
+        }
+    }
+}
+
+/// Another command that starts at the same moment stores the same bytes, and the server refuses the slower write. Both
+/// commands would then give their files the same names.
+#[test]
+fn a_backup_never_uses_a_writer_number_that_the_server_has_not_confirmed() {
+    let (shop, bucket) = (Shop::start(1), Bucket::start(None));
+    let mut refusal = Some(PRECONDITION_FAILED);
+    bucket.state().late_quirk = Box::new(move |request| refusal.take_if(|_| writes_manifest(request)));
+    expect(0, &mut backup(&shop, &bucket, &[]));
+    assert_eq!(writer_number(&bucket), 2);
+
+    bucket.state().late_quirk = Box::new(|request| writes_manifest(request).then_some(PRECONDITION_FAILED));
+    assert!(
+        expect(3, &mut backup(&shop, &bucket, &[])).contains("confirmed none of these writes: try again")
+    );
+    bucket.state().late_quirk = Box::new(|_| None);
+    expect(0, &mut backup(&shop, &bucket, &[]));
+    expect(0, &mut audit(&shop, &bucket));
 }
 
 #[test]

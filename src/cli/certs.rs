@@ -10,8 +10,9 @@ use kassa_terminal::fail::{self, Exit};
 use kassa_terminal::print;
 use std::path::{Path, PathBuf};
 
-const CA_DAYS: u16 = 3_650;
-const LEAF_DAYS: u16 = 365;
+/// How long a CA and a certificate last by default. A shorter time would protect nothing, since a stolen key needs a new CA in
+/// any case. Pods ignore the dates of a CA, so an older CA does not shorten a new certificate.
+const DAYS: u16 = 3_650;
 /// [`ensure`] replaces a certificate that expires within this many days.
 const RENEW_DAYS: u16 = 30;
 
@@ -38,7 +39,7 @@ To replace the CA, wait after each step until all pods have the new files:
   kassa certs leaf next --out certs --replace
                                     2. pods show certificates of the new one: copy tls.crt and tls.key
   cp next/ca.crt next/ca.key certs  3. pods trust the new one alone: copy ca.crt
-`kassa status` warns of a certificate that expires within 14 days, and of files that a pod does not use.")]
+The pods' logs and `kassa status` warn of a certificate that expires within 14 days, and of files that a pod does not use.")]
 pub struct CertsArgs {
     #[command(subcommand)]
     command: CertsCommand,
@@ -63,7 +64,7 @@ struct InitArgs {
     /// The directory for ca.crt and ca.key. It must not have a CA yet
     dir: PathBuf,
     /// For how many days the CA is valid
-    #[arg(long, default_value_t = CA_DAYS, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u16).range(1..))]
     days: u16,
     /// Also print the CA as the Kubernetes Secret kassa-ca
     #[arg(long)]
@@ -82,7 +83,7 @@ struct LeafArgs {
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// For how many days the certificate is valid
-    #[arg(long, default_value_t = LEAF_DAYS, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u16).range(1..))]
     days: u16,
     /// Overwrite an existing certificate
     #[arg(long)]
@@ -143,13 +144,13 @@ pub fn run(args: &CertsArgs) -> anyhow::Result<Exit> {
 pub fn ensure(dir: &Path) -> anyhow::Result<()> {
     let is_new = ["ca.crt", "ca.key"].iter().all(|name| !dir.join(name).exists());
     if is_new || certificates::has_unfinished_authority(dir) {
-        say(&make_authority(dir, CA_DAYS)?);
+        say(&make_authority(dir, DAYS)?);
     }
     if certificates::finish_leaf(dir)? {
         say(&format!("the certificate of an interrupted command is now in place in {}", dir.display()));
     }
     if certificates::days_left(dir)?.is_none_or(|days| days < u64::from(RENEW_DAYS)) {
-        certificates::leaf(dir, dir, LEAF_DAYS, true)?;
+        certificates::leaf(dir, dir, DAYS, true)?;
         say(&format!("a new certificate for pods is in {}", dir.display()));
     }
     Ok(())

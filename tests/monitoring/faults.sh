@@ -47,7 +47,7 @@ passes KassaReplicaBehind 'and it has caught up'
 "$kassa" certs leaf "$data/tls" --days 10 --replace
 fires KassaCertificate 'a certificate for ten days'
 "$kassa" certs leaf "$data/tls" --replace
-passes KassaCertificate 'one for a year'
+passes KassaCertificate 'one for ten years'
 
 end 2
 rm -r "$data"/pod-2/{identity,order,stock,payment}

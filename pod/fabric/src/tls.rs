@@ -28,6 +28,9 @@ pub use settings::{TlsError, explain, provider};
 
 /// The name in every pod's certificate.
 pub const NAME: &str = "fabric.kassa";
+/// Operators are warned if a pod's certificate expires in fewer days than this.
+pub const WARNING_DAYS: u64 = 14;
+const DAY_S: u64 = 24 * 60 * 60;
 /// How often the certificate files are reloaded.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// The size of one read from the socket. rustls alone would read 4 KiB at a time.
@@ -70,6 +73,32 @@ struct Current {
     contents: Contents,
     /// Why the files could not be used when they were last read.
     problem: Option<TlsError>,
+    /// When the log last warned that this certificate expires.
+    warned_at_s: Option<u64>,
+}
+
+impl Current {
+    fn new(settings: Settings, contents: Contents) -> Self {
+        Self { settings: Arc::new(settings), contents, problem: None, warned_at_s: None }
+    }
+
+    /// Returns a warning once a day, from [`WARNING_DAYS`] before the certificate expires.
+    fn due_warning(&mut self, now_s: u64) -> Option<String> {
+        let expires_at_s = self.settings.validity.expires_at_s;
+        let is_recent = |warned_at_s: u64| warned_at_s.abs_diff(now_s) < DAY_S;
+        if expires_at_s.saturating_sub(now_s) >= WARNING_DAYS * DAY_S
+            || self.warned_at_s.is_some_and(is_recent)
+        {
+            return None;
+        }
+        self.warned_at_s = Some(now_s);
+        let (verb, since) = if expires_at_s < now_s { ("expired", "so") } else { ("expires", "and then") };
+        Some(format!(
+            "this pod's certificate {verb} on {}, {since} other pods refuse its new links: renew it, for example with \
+             `kassa certs leaf DIR --replace`, and give the pod the new tls.crt and tls.key",
+            settings::date(expires_at_s)
+        ))
+    }
 }
 
 impl Files {
@@ -87,9 +116,8 @@ impl Tls {
     /// If a file cannot be read or used.
     pub fn open(files: Files) -> Result<Self, TlsError> {
         let contents = Contents::read(&files)?;
-        let settings = Arc::new(Settings::new(&contents, &files, seconds(SystemTime::now()))?);
-        let current = Current { settings, contents, problem: None };
-        Ok(Self { files, current: Mutex::new(current) })
+        let settings = Settings::new(&contents, &files, seconds(SystemTime::now()))?;
+        Ok(Self { files, current: Mutex::new(Current::new(settings, contents)) })
     }
 
     /// Reloads the files periodically, for ever.
@@ -107,7 +135,7 @@ impl Tls {
         self.read_again_at(seconds(SystemTime::now()));
     }
 
-    /// Reloads the certificate files, and uses them for new links if they are valid.
+    /// Reloads the certificate files, and uses them for new links if they are valid. Warns if the certificate in use expires soon.
     ///
     /// Files that were rejected before are checked again even if unchanged, since a certificate's start date may have come
     /// meanwhile.
@@ -118,6 +146,9 @@ impl Tls {
             warn!("new certificates are not used: {error}");
         }
         current.problem = problem;
+        if let Some(warning) = current.due_warning(now_s) {
+            warn!("{warning}");
+        }
     }
 
     fn take_files(&self, now_s: u64) -> Result<(), TlsError> {
@@ -144,7 +175,7 @@ impl Tls {
             return Err(TlsError::expired(&self.files.cert));
         }
         info!("new certificates are in use for the links that are made from now on");
-        *self.current.lock() = Current { settings: Arc::new(settings), contents, problem: None };
+        *self.current.lock() = Current::new(settings, contents);
         Ok(())
     }
 

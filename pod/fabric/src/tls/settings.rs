@@ -33,9 +33,13 @@ impl TlsError {
     }
 
     pub(super) fn not_yet_valid(path: &Path, from_s: u64) -> Self {
-        let from = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(from_s.min(END_OF_TIME_S)));
-        Self::new(path, format!("it is not valid before {from}, and counts from then on"))
+        Self::new(path, format!("it is not valid before {}, and counts from then on", date(from_s)))
     }
+}
+
+/// Formats seconds since 1970 for a message.
+pub fn date(time_s: u64) -> String {
+    httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(time_s.min(END_OF_TIME_S)))
 }
 
 /// The contents of the CA, certificate and key files.

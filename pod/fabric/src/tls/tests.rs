@@ -324,6 +324,27 @@ fn a_certificate_that_comes_early_is_taken_once_it_is_valid() {
 }
 
 #[test]
+fn a_pod_warns_once_a_day_from_14_days_before_its_certificate_expires() {
+    let cluster = Cluster::new();
+    let tls = cluster.tls();
+    let expires_at_s = tls.status().expires_at_s;
+    let warning =
+        |hour: i64| tls.current.lock().due_warning(expires_at_s.saturating_add_signed(hour * 3_600));
+    let warned: Vec<_> = (-30 * 24..48).filter_map(|hour| Some((hour, warning(hour)?))).collect();
+    assert!(warned.iter().map(|it| it.0).eq((-14 * 24 + 1..48).step_by(24)), "{warned:?}");
+    for (hour, text) in warned {
+        assert!(text.contains(if hour < 0 { "expires on" } else { "expired on" }), "{text}");
+    }
+
+    // Each new certificate is judged by its own date, also on the day of a warning.
+    for (days, is_warned) in [(10, true), (12, true), (300, false)] {
+        cluster.sign(NAME, (-1, days));
+        tls.take_files(in_days(0)).unwrap();
+        assert_eq!(tls.current.lock().due_warning(in_days(0)).is_some(), is_warned, "{days}");
+    }
+}
+
+#[test]
 fn a_clock_that_is_set_back_blames_only_a_certificate_that_is_not_valid_yet() {
     let cluster = Cluster::new();
     cluster.sign(NAME, (-5, 100));

@@ -31,6 +31,7 @@ mod trace;
 pub mod up;
 mod upgrade;
 
+use clap::error::ContextValue;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use kassa_client::Token;
 use kassa_lab::{bench, compare, http, torture, verify};
@@ -39,7 +40,7 @@ use kassa_server::serve;
 use kassa_supervisor::parent;
 use kassa_supervisor::prepared::{Preparing, Wanted};
 use kassa_terminal::fail::{self, Exit};
-use kassa_terminal::print;
+use kassa_terminal::{password, print};
 use std::sync::LazyLock;
 
 static VERSION: LazyLock<String> = LazyLock::new(|| crate::version::build().to_string());
@@ -181,7 +182,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Err(error) if error.use_stderr() => {
             let mut words = std::env::args_os().skip(1).filter_map(|word| word.into_string().ok());
             let named = words.find(|word| Cli::command().find_subcommand(word).is_some());
-            return Err(fail::usage(shorten(&error.to_string(), named.as_deref())).into());
+            return Err(fail::usage(shorten(&without_passwords(&error), named.as_deref())).into());
         }
         Err(help) => {
             print::line(help.render().to_string().trim_end());
@@ -249,6 +250,14 @@ pub fn prepare_for_laboratory(wanted: Wanted) -> Preparing {
 
 fn give_to_laboratory(token: Option<Token>) -> Result<(), fail::Failure> {
     token.map_or(Ok(()), |token| http::send_token(token.secret()))
+}
+
+/// The text of an error of clap, which quotes the argument that it refuses.
+fn without_passwords(error: &clap::Error) -> String {
+    error.context().fold(error.to_string(), |text, (_, quoted)| {
+        let ContextValue::String(value) = quoted else { return text };
+        text.replace(value, &password::hide_in_value(value))
+    })
 }
 
 /// Shortens an error of clap to two lines: the mistake, and the command that shows the help.

@@ -17,6 +17,7 @@ use kassa_api::access::has_token;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_terminal::fail::{Failure, usage};
+use kassa_terminal::password;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 
@@ -127,7 +128,16 @@ impl Settings {
                 return Err(setting.refused(why));
             }
             if let Some(why) = wrong(&setting) {
-                return Err(setting.refused(&format!("{:?} {why}", setting.text())));
+                return Err(setting.refused(&format!("{:?} {why}", password::hide_in_value(setting.text()))));
+            }
+            // `--print-config` and a pod's status show valid settings as they are. The office's links may have an `@` in their
+            // paths, and their parser has refused a password.
+            if !setting.key().starts_with("office.")
+                && password::hide_in_text(setting.text()) != setting.text()
+            {
+                return Err(
+                    setting.refused("this has a URL with a user or a password, and no setting takes one")
+                );
             }
             checked.by_key.insert(setting.key().to_owned(), setting);
         }

@@ -4,8 +4,8 @@
 //! path too: `kassa::fabric=debug` means `kassa_fabric=debug`.
 
 use clap::ValueEnum;
-use kassa_terminal::fail;
-use std::io::IsTerminal;
+use kassa_terminal::{fail, password};
+use std::io::{self, IsTerminal, Write};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
@@ -30,10 +30,10 @@ pub fn start(format: LogFormat) -> anyhow::Result<()> {
     // Silence the HTTP client: its log lines may quote a URL, and the URL of a webhook may hold secrets.
     let filter =
         filter.add_directive("reqwest=off".parse()?).add_directive("hyper_util::client=off".parse()?);
-    let ansi = std::io::stderr().is_terminal();
+    let ansi = io::stderr().is_terminal();
     // A line that cannot be written, as on a full disk, is dropped silently, because reporting the error would fail too.
     let builder = tracing_subscriber::fmt()
-        .with_writer(std::io::stderr)
+        .with_writer(|| WithoutPasswords)
         .with_env_filter(filter)
         .with_ansi(ansi)
         .log_internal_errors(false);
@@ -42,6 +42,20 @@ pub fn start(format: LogFormat) -> anyhow::Result<()> {
         LogFormat::Json => builder.json().try_init(),
     };
     started.map_err(|error| anyhow::anyhow!("the log cannot be started: {error}"))
+}
+
+/// Standard error, with the passwords of URLs hidden. The subscriber writes each line with one call, so no URL is split.
+struct WithoutPasswords;
+
+impl Write for WithoutPasswords {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let shown = password::hide_in_text(&String::from_utf8_lossy(line));
+        io::stderr().write_all(shown.as_bytes()).map(|()| line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
 }
 
 fn parse(filter: &str) -> Result<EnvFilter, ParseError> {

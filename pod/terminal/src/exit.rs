@@ -1,5 +1,6 @@
 //! Ends the process with a message on stderr, without running destructors.
 
+use crate::password;
 use crate::prose::escape_prose;
 use std::io::Write;
 use std::sync::{Mutex, PoisonError};
@@ -31,8 +32,8 @@ pub fn refused(why: &str) -> ! {
     stop(why, REFUSED)
 }
 
-/// Writes one line to stderr, with control characters escaped. Unlike `eprintln!`, it does not panic if stderr is a
-/// closed pipe or a file on a full disk.
+/// Writes one line to stderr, with control characters escaped and passwords hidden. Unlike `eprintln!`, it does not panic if
+/// stderr is a closed pipe or a file on a full disk.
 pub fn say(what: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "kassa: {}", escape_prose(what));
+    let _ = writeln!(std::io::stderr().lock(), "kassa: {}", password::hide_in_text(&escape_prose(what)));
 }

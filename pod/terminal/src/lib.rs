@@ -6,10 +6,12 @@
 //! | [`mod@print`] | writes to stdout |
 //! | [`exit`] | writes to stderr, and stops a pod at once |
 //! | [`fail`] | the exit codes, and errors that carry one |
+//! | [`password`] | keeps the passwords of URLs out of messages |
 //! | [`shell`] | quotes the commands that a message tells users to paste |
 
 pub mod exit;
 pub mod fail;
+pub mod password;
 pub mod print;
 mod prose;
 pub mod shell;

@@ -12,13 +12,16 @@ mod import;
 mod import_files;
 mod interrupted;
 mod modes;
+mod proxy;
 mod recover;
+mod renewal;
 mod scale;
 mod status;
 mod strace;
 mod text;
 mod tokens;
 mod torn_logs;
+mod urls;
 mod webhooks;
 
 use kassa_contract::level::Level;

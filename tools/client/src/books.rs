@@ -3,6 +3,8 @@
 use crate::Target;
 use crate::http::{Connection, Reply, Request, is_transient};
 use crate::operate;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use kassa_books::backup::levels;
 use kassa_books::cut::Cut;
 use kassa_books::spill::Scratch;
@@ -13,17 +15,25 @@ use kassa_protocols::ids::Shard;
 use kassa_terminal::fail;
 use serde::de::DeserializeOwned;
 use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
 /// The time-out of one request to one pod.
 const POD_WAIT: Duration = Duration::from_secs(25);
+/// After this time without an answer, the next pod is asked too. The last run of `kassa backup --follow` has only 20 s.
+const SLOW_AFTER: Duration = Duration::from_secs(2);
+/// The same for the first request, which a pod answers from memory. `--follow` makes it anew for each run.
+const SLOW_TO_CONNECT_AFTER: Duration = Duration::from_millis(500);
 /// How long a request is retried, across all pods.
 const CLUSTER_WAIT: Duration = Duration::from_secs(40);
 const PAUSE: Duration = Duration::from_millis(50);
 /// The most concurrent requests. A pod's port for operators takes only 64 connections, and monitoring needs some of them.
 const CONNECTIONS_MAX: usize = 8;
+
+/// The HTTP status, if the pod has answered, and the message.
+type PodFailure = (Option<u16>, String);
 
 /// A client of a running cluster, through which the audit, the reports and the backup of [`kassa_books`] read the ledger.
 pub struct Remote {
@@ -57,32 +67,42 @@ impl Remote {
     }
 
     /// Asks one pod after the other, and begins again while the failures may be temporary.
+    ///
+    /// A slow pod holds up no other. Its request stays open while the others are asked, and the first good answer counts.
+    /// Each request of the ledger's routes may be carried out twice.
     async fn post<T: DeserializeOwned>(&self, path: &str) -> kassa_books::Result<T> {
         let (_permit, until) = (self.permits.acquire().await, Instant::now() + CLUSTER_WAIT);
+        let is_connected = self.origin.shards > 0;
+        let slow_after = if is_connected { SLOW_AFTER } else { SLOW_TO_CONNECT_AFTER };
+        let mut to_ask: VecDeque<_> = (0..self.pods.len()).collect();
+        to_ask.rotate_left(self.current.get());
+        let (mut open, mut failures) = (FuturesUnordered::new(), Vec::<(usize, PodFailure)>::new());
         loop {
-            let mut failures = Vec::new();
-            for at in (0..self.pods.len()).map(|n| n + self.current.get()).collect::<Vec<_>>() {
-                match self.post_to(at % self.pods.len(), path).await {
-                    Ok(answer) => return Ok(answer),
-                    Err(failure) => failures.push(failure),
+            // An error that a pod has sent is more informative than a failed connection.
+            let worst =
+                failures.iter().max_by_key(|(_, (status, _))| (status.is_some_and(is_transient), *status));
+            if let Some(at) = to_ask.pop_front() {
+                open.push(async move { (at, self.post_to(at, path).await) });
+            } else if let Some((_, (status, why))) = worst {
+                if status.map_or(is_connected, is_transient) && Instant::now() < until {
+                    tokio::time::sleep(PAUSE).await;
+                    to_ask.extend(failures.drain(..).map(|(at, _)| at));
+                    continue;
+                } else if open.is_empty() {
+                    return Err(Error::Unavailable(why.clone()));
                 }
             }
-            // An error that a pod has sent is more informative than a failed connection.
-            let (status, why) = failures
-                .into_iter()
-                .max_by_key(|(status, _)| (status.is_some_and(is_transient), *status))
-                .unwrap_or_default();
-            let may_come_back =
-                status.is_some_and(is_transient) || status.is_none() && self.origin.shards > 0;
-            if !may_come_back || Instant::now() >= until {
-                return Err(Error::Unavailable(why));
+            match tokio::time::timeout(slow_after, open.next()).await {
+                Ok(Some((_, Ok(answer)))) => return Ok(answer),
+                Ok(Some((at, Err(failure)))) => failures.push((at, failure)),
+                Ok(None) => unreachable!("there is a pod, and its request is open or has failed"),
+                Err(_slow) => {}
             }
-            tokio::time::sleep(PAUSE).await;
         }
     }
 
-    /// Asks one pod once. An error includes the HTTP status, if the pod answered.
-    async fn post_to<T: DeserializeOwned>(&self, at: usize, path: &str) -> Result<T, (Option<u16>, String)> {
+    /// Asks one pod once.
+    async fn post_to<T: DeserializeOwned>(&self, at: usize, path: &str) -> Result<T, PodFailure> {
         let (pod, idle) = (&self.pods[at], self.idle.borrow_mut().pop_if(|(of, _)| *of == at));
         let mut connection = idle.map_or_else(|| Connection::new(pod), |(_, connection)| connection);
         let answer = connection.send(&Request::new("POST", path), POD_WAIT).await;

@@ -3,6 +3,7 @@
 use crate::target::Target;
 use kassa_contract::text::escape;
 use kassa_net::{http, trust};
+use reqwest::StatusCode;
 use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -123,6 +124,9 @@ pub enum Broken {
     TimedOut,
     #[error("the answer is not HTTP")]
     Malformed,
+    /// No pod answers 502, so a proxy has met one of the failures above.
+    #[error("a proxy answers 502, since it gets no answer from the pod")]
+    BadGateway,
     /// The TLS handshake has failed. The text says why, and what to do.
     #[error("{0}")]
     Tls(String),
@@ -155,6 +159,7 @@ impl Broken {
             Self::Closed => "connection_closed",
             Self::TimedOut => "no_answer",
             Self::Malformed => "not_http",
+            Self::BadGateway => "http_502",
         }
     }
 }
@@ -191,6 +196,9 @@ impl Connection {
         let Some(url) = request.url(&self.target) else { return Ok((404, NO_SUCH_PATH.into())) };
         let client = self.client.take().unwrap_or_else(|| self.new_client());
         let response = self.encode(&client, &url, request).send().await.map_err(Broken::of)?;
+        if response.status() == StatusCode::BAD_GATEWAY {
+            return Err(Broken::BadGateway);
+        }
         let status = response.status().as_u16();
         let body = http::read_body(response, ANSWER_BYTES_MAX)
             .await
@@ -255,6 +263,7 @@ mod tests {
             ("", Err(Broken::Closed)),
             ("HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nhe", Err(Broken::Closed)),
             ("SSH-2.0-x\r\n\r\n", Err(Broken::Malformed)),
+            ("HTTP/1.1 502 X\r\ncontent-length: 0\r\n\r\n", Err(Broken::BadGateway)),
             ("HTTP/1.1 307 X\r\nlocation: /b\r\ncontent-length: 0\r\n\r\n", Ok(Reply::new(307, b""))),
         ] {
             let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

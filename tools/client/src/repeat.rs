@@ -26,7 +26,7 @@ pub struct Policy {
 impl Policy {
     /// Repeats at a fixed, short interval. 501 is final, because it means that this cluster does not support the request.
     pub(crate) const STEADY: Self = Self {
-        repeats_status: |status| matches!(status, 429 | 500 | 502..),
+        repeats_status: |status| matches!(status, 429 | 500 | 503..),
         pause_min: Duration::from_millis(50),
         pause_max: Duration::from_millis(50),
     };

@@ -3,6 +3,7 @@
 use crate::token::Token;
 use kassa_net::trust::{CERTIFICATES, Trust};
 use kassa_terminal::fail::{self, Failure};
+use kassa_terminal::password;
 use reqwest::Url;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -32,8 +33,9 @@ impl Target {
     /// # Errors
     /// If `text` is no http or https URL, its host is unknown, or an https URL meets an unusable `SSL_CERT_FILE`.
     pub fn parse(text: &str) -> Result<Self, Failure> {
+        let shown = password::hide_in_value(text);
         let bad =
-            |why: &str| fail::usage(format!("--url {text}: {why}; it looks like http://127.0.0.1:8000"));
+            |why: &str| fail::usage(format!("--url {shown}: {why}; it looks like http://127.0.0.1:8000"));
         let scheme = if text.contains("://") { "" } else { "http://" };
         let url = Url::parse(&format!("{scheme}{text}")).map_err(|why| bad(&why.to_string()))?;
         if !matches!(url.scheme(), "http" | "https") {

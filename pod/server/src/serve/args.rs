@@ -5,7 +5,7 @@ use crate::config::{self, Environment, Setting, Settings};
 use clap::Args;
 use kassa_startup::logging::LogFormat;
 use kassa_terminal::exit::say;
-use kassa_terminal::fail;
+use kassa_terminal::{fail, password};
 use std::path::PathBuf;
 
 #[derive(Args, Debug)]
@@ -19,7 +19,7 @@ Later ones win: the file, the environment (KASSA_HTTP, KASSA_TIMING_ELECTION_MS)
 Logs go to stderr; KASSA_LOG=info,kassa_fabric=debug chooses what. Ctrl-C or TERM stops it: others\ntake over what it leads, and it finishes what it was asked.")]
 pub struct ServeArgs {
     /// The configuration file
-    #[arg(long, env = "KASSA_CONFIG")]
+    #[arg(long, env = "KASSA_CONFIG", hide_env_values = true)]
     pub(super) config: Option<PathBuf>,
     /// This pod's number
     #[arg(long)]
@@ -92,9 +92,13 @@ pub(super) fn read_settings(args: &ServeArgs, warn: impl Fn(&str)) -> anyhow::Re
     let named = named.into_iter().filter_map(|(key, text)| Some((key, text.as_ref()?)));
     settings.extend(named.map(|(key, text)| Setting::new(format!("--{key}"), key, text)));
     for set in &args.set {
-        let (key, text) = set
-            .split_once('=')
-            .ok_or_else(|| fail::usage(format!("--set {set}: write it as KEY=VALUE, such as pod=0")))?;
+        // No key has a colon, so such an `=` is that of a URL.
+        let (key, text) = set.split_once('=').filter(|(key, _)| !key.contains(':')).ok_or_else(|| {
+            fail::usage(format!(
+                "--set {}: write it as KEY=VALUE, such as pod=0",
+                password::hide_in_value(set)
+            ))
+        })?;
         settings.push(Setting::new(format!("--set {key}"), key, text));
     }
     Ok(Settings::check(settings)?)

@@ -1,13 +1,18 @@
 //! What the commands do when a signal comes.
 
 use super::Shop;
-use kassa_testkit::{Up, eventually, expect, files, good, kassa, kill, limit_files, ports_of_up, spawn};
+use crate::operators::proxy::{self, Fate};
+use kassa_testkit::{
+    Process, Up, eventually, expect, files, good, kassa, kill, limit_files, ports_of_up, spawn,
+};
 use rustix::process::Signal;
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The steps of "Move to a new cluster" in docs/backup.md.
 #[test]
@@ -53,6 +58,34 @@ fn a_follower_that_cannot_make_its_last_run_says_what_is_missing() {
     assert_eq!(code, Some(1), "{told}");
     assert!(told.contains(&format!("lacks what has happened since {until}")), "{told}");
     assert!(told.contains("File too large"), "{told}");
+}
+
+/// The first address freezes in the middle of a run. The second then has no leader for a moment, as after a real freeze.
+#[test]
+fn the_last_run_turns_from_a_frozen_pod_to_another() {
+    let shop = Shop::start(1);
+    let [may_freeze, is_frozen] = [(); 2].map(|()| Arc::new(AtomicBool::new(false)));
+    let (may, is) = (may_freeze.clone(), is_frozen.clone());
+    let freezing = proxy::start(shop.plan.operator(0), move |request| {
+        is.fetch_or(may.load(Ordering::Relaxed) && request.contains("/ledger/ask"), Ordering::Relaxed);
+        if is.load(Ordering::Relaxed) { Fate::Held } else { Fate::Forwarded }
+    });
+    let (is, mut refusals) = (is_frozen.clone(), 0..30);
+    let other = proxy::start(shop.plan.operator(0), move |_| {
+        let is_refused = is.load(Ordering::Relaxed) && refusals.next().is_some();
+        if is_refused { Fate::Answered(503) } else { Fate::Forwarded }
+    });
+    let mut command = kassa();
+    command.args(["backup", &shop.path("backup"), "--follow", "--url", &freezing, "--url", &other]);
+    let follower = Process::start_parent(command, 0);
+    follower.wait_line("it can be restored to any time");
+
+    may_freeze.store(true, Ordering::Relaxed);
+    eventually("a run waits for the frozen pod", || is_frozen.load(Ordering::Relaxed));
+    shop.buy("1");
+    let (code, lines) = follower.terminate();
+    assert!(code == Some(0) && lines.contains(&"copied the carts".to_owned()), "{code:?}: {lines:#?}");
+    assert_eq!(shop.backed_up(), 1);
 }
 
 /// Sends the signal once the command has files in a directory below `parent`. Gives the exit code, unless the command was faster.

@@ -3,6 +3,7 @@
 use super::{RETRIES_WITHIN, SECRETS, variables};
 use kassa_net::trust;
 use kassa_net::trust::CERTIFICATES;
+use kassa_terminal::password;
 use object_store::RetryError;
 use std::error::Error;
 
@@ -58,6 +59,9 @@ pub fn what_failed(error: &object_store::Error) -> String {
             if text.contains(&cause) { text } else { format!("{text}: {cause}") }
         }),
     };
+    // The library quotes `AWS_PROXY_URL` if it is malformed, and such a URL may lack its scheme.
+    let text =
+        variables().fold(text, |text, (_, value)| text.replace(&value, &password::hide_in_value(&value)));
     secrets().iter().fold(text, |text, secret| text.replace(secret, "…"))
 }
 

@@ -79,6 +79,14 @@ test("a refund's form shows the units' value and earlier money, and warns of an 
   }
 });
 
+test("a form does not call a colleague's chargeback a refund", async () => {
+  const { order } = await sellFour("overtaken");
+  await open(order);
+  await v1(`${order}/refunds/dispute`, { amount: "10", settled: true, reason: "fraud" });
+  await press(page, "Refund");
+  await warns("Given back by the provider: €10.00.");
+});
+
 test("what is typed after an error goes to the field that is wrong", async () => {
   const { order, item, customer } = await sellFour("focus", { ship: true });
   await v1(`${order}/shipments/half`, { lines: units(2) });
@@ -98,6 +106,22 @@ test("what is typed after an error goes to the field that is wrong", async () =>
     await page.locator("dialog form").waitFor();
     await page.keyboard.type(`${typed}\n`);
     assert.equal(await page.locator("#dialog-title").textContent(), question);
+  }
+});
+
+// This comes before the first sale in the unnamed currency, after which the shop does use that currency.
+test("an id that was released but never placed decides no currency, and shows no money", async () => {
+  const { customer } = await sell("abandoned");
+  await v1("customers/stranger/orders/never/release", {}, "POST");
+  await v1(`${customer}/orders/never/release`, {}, "POST");
+  for (const path of ["customers/stranger", customer]) {
+    await open(path);
+    await prepare("Adjust wallet", { Amount: "5", Reason: "gift" }, "?");
+    assert.equal(await page.locator("#dialog-title").textContent(), "Add €5.00 to the wallet?");
+    await press(page, "Back");
+    await review({ Currency: ["Shop currency"] });
+    await warns("cannot use an amount in Shop currency");
+    assert.deepEqual((await texts("#view td")).filter((text) => text === "0.00"), []);
   }
 });
 
@@ -121,6 +145,8 @@ test("the office asks for a refund's amount exactly if kassa has no default, and
     [discounted, [], 4, "20"],
     [discounted, [{ ...one, amount: "5" }], 3, "15"],
     [discounted, [{ ...one, amount: "2" }], 3, null],
+    // A unit's exact value is 5.0025.
+    [{ ...discounted, discount: "79.99" }, [{ ...one, amount: "5" }], 3, null],
     [discounted, [{ ...one, amount: "5", isVoided: true }], 3, null],
   ];
   for (const [index, [terms, refunds, quantity, expected]] of cases.entries()) {
@@ -135,21 +161,9 @@ test("the office asks for a refund's amount exactly if kassa has no default, and
     const [question, error] = [await page.locator("#dialog-title").textContent(), await texts("dialog .bad")];
     assert.equal(question.match(/(\d+)\.00\?$/)?.[1] ?? null, expected, `the office, in case ${index}`);
     if (!expected) assert.match(error[0], /Enter the amount/);
-  }
-});
-
-test("an id that was released but never placed decides no currency, and shows no money", async () => {
-  const { customer } = await sell("abandoned");
-  await v1("customers/stranger/orders/never/release", {}, "POST");
-  await v1(`${customer}/orders/never/release`, {}, "POST");
-  for (const path of ["customers/stranger", customer]) {
-    await open(path);
-    await prepare("Adjust wallet", { Amount: "5", Reason: "gift" }, "?");
-    assert.equal(await page.locator("#dialog-title").textContent(), "Add €5.00 to the wallet?");
-    await press(page, "Back");
-    await review({ Currency: ["Shop currency"] });
-    await warns("cannot use an amount in Shop currency");
-    assert.deepEqual((await texts("#view td")).filter((text) => text === "0.00"), []);
+    const answer = v1(`${order}/refunds/default`, { lines: units(quantity), reason: "returned" });
+    if (expected) assert.equal((await answer).refunds.at(-1).amount, expected, `kassa, in case ${index}`);
+    else await assert.rejects(answer, /send an `amount`/, `kassa, in case ${index}`);
   }
 });
 

@@ -9,9 +9,10 @@ import { isolate } from "../../text";
 import { itemName, listUnits } from "../names";
 
 export function orderChanges(seen: Order, now: Order): string[] {
-  const refunds = now.refunds.slice(seen.refunds.length).map(({ unshipped, lines, amount, voided }) => {
+  const refunds = now.refunds.slice(seen.refunds.length).map(({ unshipped, lines, amount, settled_amount = "0", voided }) => {
     const [units, sum] = [listUnits(now, lines), money(voided?.amount ?? amount, now.currency)];
-    return unshipped ? `Cancelled: ${units}. Do not send these units.` : `Refunded: ${sum}${units && ` for ${units}`}.`;
+    if (unshipped) return `Cancelled: ${units}. Do not send these units.`;
+    return `${settled_amount === "0" ? "Refunded" : "Given back by the provider"}: ${sum}${units && ` for ${units}`}.`;
   });
   const voids = now.refunds.map(({ voided }, index) =>
     voided && !seen.refunds[index]?.voided && `A refund of ${money(voided.amount, now.currency)} was voided.`);

@@ -206,7 +206,7 @@ test("a shipment, a refund or a void that a cancellation overtakes on its way is
     const { version } = await v1(`${order}/refunds/first`, { amount: "1", reason: "late" });
     await open(order);
     await prepare(action, fields, "?");
-    const cancel = () => v1(`${order}/refunds/overtaking`, { lines: units(1), unshipped: true, reason: "support" });
+    const cancel = () => v1(`${order}/refunds/overtaking`, { lines: units(1), amount: "10", unshipped: true, reason: "support" });
     await page.route(`**/${order}/**`, (route) => cancel().then(() => route.fallback()));
     await press(page, "Confirm");
     await shows(page, "dialog", /Nothing was recorded.*Cancelled: 1/);

@@ -236,7 +236,7 @@ describe("money that the customer already has", () => {
     assert.match(next_step, /^If re_\w+ at Stripe is this same money, only void refund "old", and pay nothing/);
     await voidRefund(order, "old");
     assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["voided", "5"]]);
-    await refund(order, "second", RETURN);
+    await refund(order, "second", { ...RETURN, amount: "5" });
     assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [500, 500]]);
   });
 
@@ -279,7 +279,7 @@ describe("money that the customer already has", () => {
     const { order, payment } = await sellByHand(700);
     await refund(order, "goodwill", { amount: "1" });
     assert.deepEqual(await settle(payment), ["charge_mismatch 2", "card_not_charged 1"]);
-    await refund(order, "missing", ONE_UNIT);
+    await refund(order, "missing", { ...ONE_UNIT, amount: "5" });
     const held = ["card_not_charged 1", "card_not_charged 2"];
     assert.deepEqual([await settle(payment), await cardRefunds(payment)], [held, [300]]);
     await failRefund((await refundsAtStripe(payment))[0]!).then(() => settle(payment));

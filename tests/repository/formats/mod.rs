@@ -101,7 +101,14 @@ fn operator_messages_of_releases_are_understood() {
             Err(error) => Some(format!("{line}\n    is refused: {error}")),
         }
     };
-    assert_kept("formats/messages.txt", |text| text.lines().filter_map(problem).collect());
+    // Only a running pod sends a report, and no pod before 0.4.0 runs beside this build. The other lines include stored data.
+    let before_0_4 = ["502ec2a", "d69fac1", "837e92ad"]
+        .map(|commit| read(&project(&format!("tests/released/{commit}/formats/messages.txt"))));
+    let is_retired =
+        |line: &str| line.starts_with("Report\t") && before_0_4.iter().any(|it| it.contains(line));
+    assert_kept("formats/messages.txt", |text| {
+        text.lines().filter(|line| !is_retired(line)).filter_map(problem).collect()
+    });
 }
 
 /// A pod that has not been upgraded has to leave a file that its release can read.

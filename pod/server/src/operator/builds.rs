@@ -62,6 +62,7 @@ mod tests {
         let new = Build { version: "0.5.0".to_owned(), commit: "abc".to_owned(), level_max: Level(5) };
         let mut pods = [0, 1, 2].map(|pod| Status { pod, build: new.clone(), ..Status::default() });
         pods[0].plan.pods = 3;
+        pods[0].level = Level(4);
         let hints = |pods: &[Status]| Builds::of(&pods.iter().collect::<Vec<_>>()).hints;
         assert_eq!(hints(&pods), ["every pod supports cluster level 5: `kassa upgrade` raises the level"]);
         assert_eq!(hints(&pods[..2]), [""; 0], "pod 2 is silent");

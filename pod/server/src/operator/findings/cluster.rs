@@ -4,10 +4,11 @@
 use super::kind::{Finding, Kind};
 use crate::operator::report::{planner, shards_down};
 use kassa_contract::status::{Status, WaitingStatus};
-use kassa_fabric::tls;
 use kassa_protocols::collect::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Operators are warned if a pod's certificate expires in fewer days than this.
+const CERTIFICATE_DAYS_MIN: u64 = 14;
 const DAY_S: u64 = 24 * 60 * 60;
 
 #[must_use]
@@ -74,7 +75,7 @@ fn certificates(statuses: &[&Status], now_s: u64) -> Vec<String> {
         let days = certificate.expires_at_s.saturating_sub(now_s) / DAY_S;
         if certificate.expires_at_s <= now_s {
             lines.push(format!("pod {}: its certificate has expired; other pods refuse it", status.pod));
-        } else if days < tls::WARNING_DAYS {
+        } else if days < CERTIFICATE_DAYS_MIN {
             lines.push(format!("pod {}: its certificate expires in {days} days", status.pod));
         }
         let problem = certificate.problem.iter();

@@ -1,6 +1,6 @@
 //! The first start of a pod: it waits until it joins a cluster, or until `kassa init` lets it form one.
 
-use super::start::{replace_lost_after, report};
+use super::links::report;
 use crate::config::Config;
 use crate::operator::init::{Answer, Call, Calls};
 use kassa_fabric::Network;
@@ -72,4 +72,10 @@ impl Formation<'_> {
         Forming::new(self.hello.clone(), self.config.first_pods(), replace_lost_after(self.config))
             .sparing(self.config.further_peers.keys().copied().collect_tree())
     }
+}
+
+/// How long a pod that has lost its disk, and returned with an empty one, waits before the other pods refill it automatically.
+/// `None` means that only `kassa replace` starts the refill.
+pub fn replace_lost_after(config: &Config) -> Option<Duration> {
+    Some(config.replace_lost_after).filter(|wait| !wait.is_zero())
 }

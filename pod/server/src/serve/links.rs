@@ -1,8 +1,9 @@
-//! Derives the timing and the TLS setup of the links between pods from the configuration.
+//! Sets up the links between pods: their timing, their TLS, and how a starting pod says which peers it waits for.
 
 use crate::config::Config;
 use kassa_fabric::tls::{Files, Tls};
 use kassa_fabric::{Room, Timing};
+use kassa_runtime::Handle;
 use kassa_terminal::fail::{self, Failure};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,4 +30,10 @@ pub fn tls(config: &Config) -> Result<Option<Arc<Tls>>, Failure> {
     let tls = Arc::new(tls);
     tokio::spawn(tls.clone().follow());
     Ok(Some(tls))
+}
+
+/// Returns a callback that makes `/readyz` show what the starting pod is waiting for.
+pub fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
+    let handle = handle.clone();
+    move |waits_for| handle.readiness().publish(vec![waits_for])
 }

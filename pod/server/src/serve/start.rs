@@ -9,7 +9,8 @@
 
 use super::advice;
 use super::directory::OpenDirectory;
-use super::formation::Formation;
+use super::formation::{Formation, replace_lost_after};
+use super::links::report;
 use super::memory::Limits;
 use super::terms;
 use crate::config::Config;
@@ -35,7 +36,6 @@ use kassa_runtime::recovered::Recovered;
 use kassa_runtime::split_brain::Probation;
 use kassa_terminal::fail;
 use std::thread::JoinHandle;
-use std::time::Duration;
 use tokio::net::TcpListener;
 use tracing::{info, warn};
 
@@ -184,12 +184,6 @@ impl Start {
     }
 }
 
-/// Returns a callback that makes `/readyz` show what the starting pod is waiting for.
-pub(super) fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
-    let handle = handle.clone();
-    move |waits_for| handle.readiness().publish(vec![waits_for])
-}
-
 pub fn node_config(
     config: &Config,
     formed: &Formed,
@@ -219,10 +213,4 @@ pub fn node_config(
         limits,
         seed: rand::random(),
     }
-}
-
-/// How long a pod that has lost its disk, and returned with an empty one, waits before the other pods refill it automatically.
-/// `None` means that only `kassa replace` starts the refill.
-pub(super) fn replace_lost_after(config: &Config) -> Option<Duration> {
-    Some(config.replace_lost_after).filter(|wait| !wait.is_zero())
 }

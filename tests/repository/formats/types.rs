@@ -228,6 +228,8 @@ pub const UNLISTED: &[&str] = &[
     "kassa_books::export::facts::Exported",
     "kassa_books::export::facts::Fact",
     "kassa_books::export::facts::Subject",
+    // The tests of `kassa init` read it.
+    "kassa_server::operator::init::Initialized",
     // Others define them: a query string, and the API of Kubernetes.
     "kassa_server::serve::statefulset::Object",
     "kassa_server::serve::statefulset::Spec",

@@ -1,14 +1,19 @@
 //! `kassa import` into a running pod.
 
+mod advice;
 mod counted_at;
 mod edits;
+mod moves;
+mod old_files;
 mod preflight;
+mod random;
 mod scopes;
 mod shops;
 
 use crate::operators::FEW_SHARDS;
+use jiff::{SignedDuration, Timestamp};
 use kassa_testkit::{Plan, Process, ask, exchange, field, good, kassa, output, printed, put, scratch};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
@@ -33,8 +38,19 @@ impl Shop {
 
     /// The exit code, the summary, and all other messages. Flags may follow the name, as in `opening --force-counts`.
     fn import_at(&self, port: u16, name: &str, text: &str) -> (i32, String, String) {
+        self.write_file(text, after_all_sales());
+        self.import_file(port, name)
+    }
+
+    fn write_file(&self, text: impl AsRef<[u8]>, time: Timestamp) {
+        let mut file = std::fs::File::create(self.dir.path().join("file.csv")).unwrap();
+        file.write_all(text.as_ref()).unwrap();
+        file.set_modified(time.try_into().unwrap()).unwrap();
+    }
+
+    /// Imports the file that was written last.
+    fn import_file(&self, port: u16, name: &str) -> (i32, String, String) {
         let file = self.dir.path().join("file.csv");
-        std::fs::write(&file, text).unwrap();
         let mut words = name.split(" --");
         let mut command = kassa();
         command.arg("import").arg(file).args([
@@ -95,6 +111,20 @@ impl Shop {
         put(self.port(), path, body);
     }
 
+    /// Holds units for a payment in euros, and gives the order's path.
+    fn hold(&self, order: &str, sku: &str, location: &str, quantity: i64, ship: bool) -> String {
+        let path = format!("customers/buyer/orders/{order}");
+        let location = Some(location).filter(|it| !it.is_empty());
+        let lines = json!([{"sku": sku, "quantity": quantity, "location": location}]);
+        let body = json!({"lines": lines, "currency": "EUR", "payment": "external", "hold_seconds": 900, "ship": ship});
+        self.put(&path, &body.to_string());
+        path
+    }
+
+    fn commit(&self, order: &str, sku: &str, quantity: i64) {
+        good(self.port(), "POST", &format!("/v1/{}/capture", self.hold(order, sku, "", quantity, true)));
+    }
+
     /// An item's price and its units on hand.
     fn item(&self, sku: &str) -> [String; 2] {
         ["price", "on_hand"].map(|name| self.get(&format!("items/{sku}"), name))
@@ -112,6 +142,11 @@ impl Shop {
         records.sort_by_key(Value::to_string);
         records
     }
+}
+
+/// The time of a fresh file. The file system's own clock lags by some milliseconds, so it may be before the last sale.
+fn after_all_sales() -> Timestamp {
+    Timestamp::now() + SignedDuration::from_millis(1)
 }
 
 /// Sells one unit, and waits until the unit has left the stock: the answer to a capture waits for that.
@@ -232,7 +267,7 @@ fn text_stays_in_its_cell_where_semicolons_and_tabs_separate_too() {
     let file = "sku,price,stock,location\n\"a;=1\",5,3,\"b\"\";=2\"\n";
     shop.accepts("c;=3 --currency=EUR", file);
     for (id, reason) in ["d\t=4", "\0=5", "e\n=6"].iter().enumerate() {
-        let body = serde_json::json!({"delta": 1, "reason": reason});
+        let body = json!({"delta": 1, "reason": reason});
         shop.put(&format!("items/a%3B%3D1/adjustments/{id}"), &body.to_string());
     }
     let entries = shop.export_csv("entries");
@@ -292,7 +327,7 @@ fn an_item_that_is_created_during_the_import_keeps_its_other_prices_and_its_name
     let (port, _) = proxy_with(pod, move || once.call_once(create), |_, _| None);
     let (code, summary, said) = shop.import_at(port, "a --currency=EUR", "sku,price,name\nMUG,9,Mug\n");
     assert_eq!((code, summary.as_str()), (0, "1 item: 0 new, 1 changed, 0 unchanged"), "{said}");
-    assert_eq!(shop.listing("MUG")[0], serde_json::json!({"EUR": "9", "GBP": "8"}));
+    assert_eq!(shop.listing("MUG")[0], json!({"EUR": "9", "GBP": "8"}));
     assert_eq!(shop.get("items/MUG", "name"), "Red mug");
 }
 
@@ -311,6 +346,29 @@ fn an_export_of_customers_neither_doubles_nor_refills_a_wallet() {
     assert!(customers.len() == 1 && customers[0]["balance"] == "0.5", "{customers:?}");
 }
 
+#[test]
+fn a_proxy_that_decodes_slashes_stops_the_import_before_any_write() {
+    let shop = Shop::start();
+    let decode = |line: &str| match line.split_once('?') {
+        Some((path, query)) => format!("{}?{query}", path.replace("%2F", "/")),
+        None => line.replace("%2F", "/"),
+    };
+    let (port, posts) = rewriting_proxy(shop.port(), decode, || {}, |_, _| None);
+    let files = [
+        ("a", "PIPE-1/2,3,5,"),
+        ("a --dry-run", "PIPE-1/2,3,5,"),
+        ("a/b", "PIPE,3,5,"),
+        ("a", "PIPE,3,5,x/y"),
+    ];
+    for (name, row) in files {
+        let (code, _, said) = shop.import_at(port, name, &format!("sku,price,stock,location\n{row}\n"));
+        assert!(code == 3 && said.contains("%2F") && posts.lock().unwrap().is_empty(), "{said}");
+    }
+    for file in ["sku,price,stock\nPIPE,3,5\n", "sku,price\nPIPE-1/2,3\n"] {
+        assert_eq!(shop.import_at(port, "a", file).0, 0);
+    }
+}
+
 /// The idempotency keys under which each body was posted.
 type Posts = Arc<Mutex<BTreeMap<Vec<u8>, Vec<String>>>>;
 
@@ -323,6 +381,16 @@ fn proxy(pod: u16, spoil: fn(usize, usize) -> Option<&'static str>) -> (u16, Pos
 /// Also calls `before_post` before it passes a POST on.
 fn proxy_with(
     pod: u16,
+    before_post: impl Fn() + Send + 'static,
+    spoil: fn(usize, usize) -> Option<&'static str>,
+) -> (u16, Posts) {
+    rewriting_proxy(pod, str::to_owned, before_post, spoil)
+}
+
+/// Also changes each request's first line by `rewrite`.
+fn rewriting_proxy(
+    pod: u16,
+    rewrite: fn(&str) -> String,
     before_post: impl Fn() + Send + 'static,
     spoil: fn(usize, usize) -> Option<&'static str>,
 ) -> (u16, Posts) {
@@ -339,6 +407,7 @@ fn proxy_with(
             if lines.is_empty() || stream.read_exact(&mut body).is_err() {
                 continue;
             }
+            lines[0] = rewrite(&lines[0]);
             if lines[0].starts_with("POST") {
                 before_post();
             }
@@ -364,15 +433,21 @@ fn customers(count: usize) -> String {
 fn a_request_without_a_final_answer_is_repeated_under_its_key() {
     let shop = Shop::start();
     let (port, posts) = proxy(shop.port(), |_, attempt| {
-        ["", "HTTP/1.1 504 \r\n\r\n", "HTTP/1.1 429 \r\n\r\n", "HTTP/1.1 503 \r\n\r\n"]
-            .get(attempt - 1)
-            .copied()
+        [
+            "",
+            "HTTP/1.1 502 \r\n\r\n",
+            "HTTP/1.1 504 \r\n\r\n",
+            "HTTP/1.1 429 \r\n\r\n",
+            "HTTP/1.1 503 \r\n\r\n",
+        ]
+        .get(attempt - 1)
+        .copied()
     });
     let (code, summary, said) = shop.import_at(port, "a", &customers(130));
     assert_eq!((code, summary.as_str()), (0, "130 customers: 130 new, 0 changed, 0 unchanged"), "{said}");
     let keys: Vec<Vec<String>> = posts.lock().unwrap().values().cloned().collect();
     assert!(keys.len() == 2 && keys[0][0] != keys[1][0], "{keys:?}");
-    assert!(keys.iter().all(|keys| keys.len() >= 5 && keys.iter().all(|key| *key == keys[0])), "{keys:?}");
+    assert!(keys.iter().all(|keys| keys.len() >= 6 && keys.iter().all(|key| *key == keys[0])), "{keys:?}");
     assert!(shop.export("customers").iter().all(|customer| customer["balance"] == "5"));
 }
 

@@ -254,8 +254,8 @@ map,Default Title,,MAP,1,5
 #[test]
 fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
     expect![[r#"
-        kassa: 2 rows (2-3), such as row 2: "HAT" is also in row 3; make ids from handle and options with --ids-from-handles missing-or-repeated, or keep one of the rows
-        kassa: row 5, column "Variant SKU": the item has no id; make ids from handle and options with --ids-from-handles missing-or-repeated, or fill it in
+        kassa: 2 rows (2-3), such as row 2: "HAT" is also in row 3; give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if they were never imported
+        kassa: row 5, column "Variant SKU": the item has no id; give --ids-from-handles missing, or fill it in
         kassa: nothing was imported: file.csv has 3 bad rows; --skip-bad-rows imports the other rows
         exit 1
     "#]].assert_eq(&dry_run("", SHOPIFY_WITHOUT_SKUS));
@@ -264,7 +264,7 @@ fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
         {"sku":"MAP","price":"5","stock":1}
         kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
         kassa: row 4: skipped, with only an image
-        kassa: skipped 2 rows (2-3), such as row 2: "HAT" is also in row 3; make ids from handle and options with --ids-from-handles missing-or-repeated, or keep one of the rows
+        kassa: skipped 2 rows (2-3), such as row 2: "HAT" is also in row 3; give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if they were never imported
         kassa: the file has 2 items and 2 bad rows; nothing was imported
         exit 1
     "#]].assert_eq(&dry_run("--skip-bad-rows --ids-from-handles missing", SHOPIFY_WITHOUT_SKUS));
@@ -302,14 +302,14 @@ fn a_long_id_from_a_handle_ends_in_a_hash() {
 }
 
 #[test]
-fn a_refusal_of_a_woocommerce_export_names_the_column_of_product_numbers() {
-    for file in [
-        "ID,SKU,Regular price\n7,,1\n8,A,2\n",
-        "ID,SKU,Regular price\n7,A,1\n8,A,2\n",
-        "ID,Regular price\n7,1\n8,2\n",
+fn a_refusal_of_a_woocommerce_export_names_the_flag_for_product_numbers() {
+    for (file, mode, rows) in [
+        ("ID,SKU,Regular price\n7,,1\n8,A,2\n", "missing", "id:7|1|\nA|2|\n"),
+        ("ID,SKU,Regular price\n7,A,1\n8,A,2\n", "missing-or-repeated", "id:7|1|\nid:8|2|\n"),
+        ("ID,Regular price\n7,1\n8,2\n", "all", "id:7|1|\nid:8|2|\n"),
     ] {
-        assert!(shown(file).contains("--column sku=ID"), "{}", shown(file));
-        assert_eq!(read_with("--column sku=ID", file), "7|1|\n8|2|\n");
+        assert!(shown(file).contains(&format!("--ids-from-handles {mode}")), "{}", shown(file));
+        assert_eq!(read_with(&format!("--ids-from-handles {mode}"), file), rows);
     }
 }
 

@@ -272,11 +272,13 @@ pub const UNLISTED: &[&str] = &[
     "kassa_client::test_data::Page",
     "kassa_import::account::Account",
     "kassa_import::account::Entry",
+    "kassa_import::account::Listing",
     "kassa_import::account::Units",
     "kassa_import::client::Page",
     "kassa_import::client::Refusal",
     "kassa_import::client::RefusedRow",
     "kassa_import::client::Written",
+    "kassa_import::plan::sales::Event",
     // `kassa webhooks` reads the feed as any client does, and tests/processes/operators reads its file of cursors.
     "kassa_webhooks::cursors::Position",
     "kassa_webhooks::feed::Event",

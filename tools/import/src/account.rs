@@ -25,6 +25,10 @@ pub struct Account {
     #[serde(default)]
     available: u64,
     #[serde(default)]
+    held: u64,
+    #[serde(default)]
+    committed: u64,
+    #[serde(default)]
     pub locations: BTreeMap<String, Units>,
 }
 
@@ -33,6 +37,8 @@ pub struct Account {
 pub struct Units {
     pub on_hand: u64,
     pub available: u64,
+    pub held: u64,
+    pub committed: u64,
     pub version: u64,
 }
 
@@ -47,7 +53,8 @@ impl Account {
 
     /// `None` if the item lacks this location.
     pub fn units_at(&self, location: Option<&str>) -> Option<Units> {
-        let unnamed = Units { on_hand: self.on_hand, available: self.available, version: self.version };
+        let Self { on_hand, available, held, committed, version, .. } = *self;
+        let unnamed = Units { on_hand, available, held, committed, version };
         location.map_or(Some(unnamed), |location| self.locations.get(location).copied())
     }
 
@@ -72,4 +79,12 @@ pub struct Entry {
     pub currency_delta: Option<String>,
     /// The id of the adjustment that made the entry.
     pub adjustment: Option<String>,
+    pub reason: Option<String>,
+    /// An item's new settings.
+    pub item: Option<Listing>,
+}
+
+#[derive(Debug, Deserialize)]
+pub struct Listing {
+    pub for_sale: bool,
 }

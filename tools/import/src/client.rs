@@ -2,6 +2,7 @@
 
 use crate::account::{Account, Entry};
 use crate::row::Kind;
+use crate::write::Write;
 use anyhow::{Context, anyhow, bail};
 use jiff::Timestamp;
 use kassa_client::Target;
@@ -11,7 +12,6 @@ use kassa_contract::level::Level;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::Value;
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -29,7 +29,9 @@ pub const PAGE_MAX: usize = 1000;
 /// The first page of a statement, which nearly always has the entry that is looked for.
 const FIRST_ENTRIES: usize = 10;
 /// One request reads the feed of at most 512 shards, and a cluster may have 2,048.
-const FEED_PARTS: usize = 4;
+pub const FEED_PARTS: usize = 4;
+const DECODED: &str = "a proxy does not pass %2F in a path on as it is, so ids with a slash cannot be looked up; give nginx a \
+                       proxy_pass without a path, or give --url without that proxy";
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 /// Opens a connection for each request that is in flight at the same time.
@@ -53,6 +55,7 @@ pub struct Page<T> {
     pub data: Vec<T>,
     /// `None` on the last page.
     pub cursor: Option<String>,
+    pub has_more: bool,
     truncated: bool,
 }
 
@@ -79,10 +82,10 @@ impl Client {
     pub async fn write(
         &self,
         kind: Kind,
-        rows: Vec<Value>,
+        rows: &[Write<'_>],
     ) -> anyhow::Result<HashMap<String, Result<Account, Refusal>>> {
         let key = format!("{}-{}", self.key_prefix, self.requests.get());
-        let body = Some(Value::from_iter([("rows", rows)]).to_string());
+        let body = Some(serde_json::to_string(&HashMap::from([("rows", rows)]))?);
         let written: Written =
             parse(&self.ask(Request { body, ..Request::post(format!("/v1/{kind}s"), key) }).await?)?;
         let refused = written.refused.into_iter().map(|row| (row.id, Err(row.problem)));
@@ -98,9 +101,7 @@ impl Client {
         let mut queries: Vec<String> = Vec::new();
         for parameter in ids.map(|id| format!("id={}", encode(id))) {
             match queries.last_mut() {
-                Some(query) if query.len() + parameter.len() < URI_BYTES_MAX => {
-                    query.extend(["&", &parameter])
-                }
+                Some(last) if last.len() + parameter.len() < URI_BYTES_MAX => last.extend(["&", &parameter]),
                 _ => queries.push(format!("/v1/{kind}s?{parameter}")),
             }
         }
@@ -112,21 +113,11 @@ impl Client {
         Ok(accounts)
     }
 
-    /// Fetches a page of the list of all items or customers. `cursor` comes from the page before.
-    pub async fn list(
-        &self,
-        kind: Kind,
-        limit: usize,
-        cursor: Option<&str>,
-    ) -> anyhow::Result<Page<Account>> {
-        self.page(&format!("/v1/{kind}s?"), limit, cursor).await
-    }
-
     /// The entry of an account's adjustment. `None` if there is no such adjustment.
     pub async fn adjustment(&self, kind: Kind, account: &str, id: &str) -> anyhow::Result<Option<Entry>> {
         let path = format!("/v1/{kind}s/{}/adjustments/{}", encode(account), encode(id));
         let answer = self.ask(Request::get(path)).await?;
-        if answer.status == 404 { Ok(None) } else { parse(&answer).map(Some) }
+        if is_not_found(&answer) { Ok(None) } else { parse(&answer).map(Some) }
     }
 
     /// Calls `each` with the entries of an item's location, newest first, until it returns `false`.
@@ -177,8 +168,8 @@ impl Client {
         Ok(Level::LEDGER)
     }
 
-    /// `path` ends in `?` or `&`.
-    async fn page<T: DeserializeOwned>(
+    /// A page of a list. `cursor` comes from the page before, and `path` ends in `?` or `&`.
+    pub async fn page<T: DeserializeOwned>(
         &self,
         path: &str,
         limit: usize,
@@ -195,12 +186,22 @@ impl Client {
             self.idle.borrow_mut().pop().unwrap_or_else(|| Repeater::new(&self.targets, number, POLICY));
         let answer = repeater.ask(&request).await;
         self.idle.borrow_mut().push(repeater);
-        answer
-            .map_err(|why| anyhow!("the cluster has taken no request for {} s: {why}", REPEAT_FOR.as_secs()))
+        let wait = REPEAT_FOR.as_secs();
+        let answer = answer.map_err(|why| anyhow!("the cluster has taken no request for {wait} s: {why}"))?;
+        let has_slash = request.path.split('?').take(1).any(|path| path.contains("%2F"));
+        if has_slash && answer.status == 404 && !is_not_found(&answer) {
+            bail!(DECODED);
+        }
+        Ok(answer)
     }
 }
 
 pub const NOT_KASSA: &str = "the answer is not that of a kassa cluster; check --url";
+
+/// Whether a pod lacks an account or an adjustment. Any other 404 is about the path.
+fn is_not_found(answer: &Reply) -> bool {
+    answer.status == 404 && answer.field("code").ends_with("_not_found")
+}
 
 fn encode(text: &str) -> PercentEncode<'_> {
     utf8_percent_encode(text, ESCAPED)

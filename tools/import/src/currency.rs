@@ -6,6 +6,8 @@ use kassa_contract::money::Money;
 
 pub const SIGNS: [char; 10] = ['$', '€', '£', '¥', '₹', '₩', '₽', '₺', '₪', '฿'];
 
+pub const TOO_MANY: &str = "has 16 currencies, which is the most that kassa keeps, so this one is left out";
+
 /// Parses a currency code in any letter case. As with all errors in this file, the caller puts the bad text in front of the
 /// error to make a sentence.
 pub fn parse(code: &str) -> Result<Currency, &'static str> {
@@ -31,6 +33,20 @@ pub fn strip(amount: &str, currency: Currency) -> Result<&str, String> {
 pub fn check_signs(text: &str, currency: Currency) -> Result<(), String> {
     let wrong = text.matches(SIGNS).find(|sign| !symbol(currency).contains(sign));
     wrong.map_or(Ok(()), |sign| Err(contradiction(sign, currency)))
+}
+
+/// Whether a whole cell is the currency's sign, such as `€` or `zł`.
+pub fn is_sign_of(cell: &str, currency: Currency) -> bool {
+    let symbol = symbol(currency);
+    symbol == cell || symbol.matches(SIGNS).any(|sign| sign == cell)
+}
+
+/// Whether `amount` is what a spreadsheet shows for `exact` with two decimals or more, and so has lost fractions of a cent.
+pub fn is_rounded(amount: Money, exact: &str) -> bool {
+    let Ok(exact) = Money::parse(exact) else { return false };
+    let step = (2..=18).map(Coin::new).find(|step| step.divides(amount));
+    let lost = exact.to_units().abs_diff(amount.to_units());
+    lost > 0 && step.is_some_and(|step| 2 * lost <= step.value().to_units().unsigned_abs())
 }
 
 pub fn check_coins(amount: Money, currency: Currency) -> Result<(), String> {

@@ -10,7 +10,7 @@
 //! | `plan` | compares the rows with the cluster, and gives changes or errors |
 //! | `apply` | sends the changes |
 //! | `options`, `row` | the flags, and what a row asks for |
-//! | `client`, `account` | the requests, and their answers |
+//! | `client`, `write`, `account` | the requests, and their answers |
 //! | `report`, `summary`, `print` | what the user is told |
 //! | `currency`, `spelling` | the rules for codes and ids that several stages share |
 
@@ -26,6 +26,7 @@ mod report;
 mod row;
 mod spelling;
 mod summary;
+mod write;
 
 pub use options::Options;
 pub use read::{Source, Table};
@@ -39,10 +40,10 @@ use kassa_client::{place, repeat};
 use kassa_contract::v1::check_id;
 use kassa_terminal::exit::say;
 use kassa_terminal::fail::{self, Exit};
-use plan::{Change, Planner, Purpose};
-use report::{Report, counted};
+use plan::{Change, OVERWRITE, Planner, Purpose};
+use report::{Report, counted, list, quote};
 use std::path::PathBuf;
-use summary::{Outcome, Summary};
+use summary::Summary;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -67,7 +68,7 @@ pub struct ImportArgs {
     /// With --dry-run: print each row as it was understood, and the values that it would replace, as JSON Lines
     #[arg(long, requires = "dry_run")]
     print: bool,
-    /// When the counts were true, such as "2026-03-01 18:00". Later sales and shipments then stay
+    /// When the counts were true, such as "2026-03-01 18:00", or `file` for the time when the file was written. Later sales and shipments then stay
     #[arg(long, value_name = "TIME")]
     pub counted_at: Option<String>,
     #[command(flatten)]
@@ -85,8 +86,8 @@ fn parse_name(name: &str) -> Result<String, String> {
     check_id(name).map(|()| name.to_owned()).map_err(|why| format!("it {why}"))
 }
 
-/// Runs `kassa import`. `counted_at` is the time that the flag's text means. Returns [`Exit::Wrong`] if the file is refused, or
-/// if a row is skipped or reported.
+/// Runs `kassa import`. `counted_at` is the time that the flag's text means, unless that is `file`. Returns [`Exit::Wrong`] if
+/// the file is refused, or if a row is skipped or reported.
 ///
 /// # Errors
 /// If the file cannot be opened, `counted_at` cannot be used, or the cluster does not take the rows.
@@ -97,14 +98,19 @@ pub fn run(args: &ImportArgs, counted_at: Option<Timestamp>) -> anyhow::Result<E
     let path = args.file.display();
     let source =
         Source::open(&args.file).map_err(|error| fail::usage(format!("{path} cannot be read: {error}")))?;
+    let counted_at = match args.counted_at.as_deref() {
+        Some("file") => {
+            Some(source.written_at().ok_or(fail::usage("--counted-at file: a pipe has no time"))?)
+        }
+        _ => counted_at,
+    };
     let table = match Table::read(source, &args.options) {
         Ok(table) => table,
         Err(error) => return Ok(refuse(&[error.to_string()], &format!("{path} cannot be used"))),
     };
     if counted_at.is_some() && !table.header().has_counts() {
-        return Err(
-            fail::usage(format!("--counted-at needs counts, but {path} has no column of stock")).into()
-        );
+        let why = format!("--counted-at needs counts, but {path} has no column of stock");
+        return Err(fail::usage(why).into());
     } else if let Some(exit) = refuse_wrong_rows(args, &table.report, table.accounts > 0) {
         return Ok(exit);
     }
@@ -144,13 +150,14 @@ async fn plan_and_apply(
     counted_at: Option<Timestamp>,
 ) -> anyhow::Result<Exit> {
     let stopped = |error| fail::impossible(format!("{error}\nnothing was imported"));
-    if let Some(time) = counted_at
+    if let Some(time) = counted_at.or(table.time_of_plain_counts())
         && client.is_trimmed(time).await.map_err(stopped)?
     {
-        return Err(fail::usage(
-            "--counted-at is in trimmed history, so the later changes are unknown; count again",
-        )
-        .into());
+        if counted_at.is_some() {
+            let why = "--counted-at is in trimmed history, so the later changes are unknown; count again";
+            return Err(fail::usage(why).into());
+        }
+        say("the file's time is in trimmed history, so its counts may undo sales that are no longer known");
     }
     let name = args.id.as_deref().unwrap_or_default();
     let planner = Planner::new(table, client, name, counted_at).await.map_err(stopped)?;
@@ -160,16 +167,22 @@ async fn plan_and_apply(
         return Ok(exit);
     }
     let notes = summary.report.short_listing(Severity::Note);
-    if has_outdated_values && !table.has_edits && unread == 0 && !args.options.overwrite {
-        let why = "the export has no edit, but differs from the shop; to set its values anyway, give --overwrite for prices, \
-                   names and for_sale, or --force-counts for counts. No import changes a balance";
-        return Ok(refuse(&notes, why));
+    let sets_unedited = args.options.overwrite || (args.options.force_counts && table.header().has_counts());
+    if has_outdated_values && !table.has_edits && unread == 0 && !sets_unedited {
+        let why = format!(
+            "the export has no edit, but differs from the shop; export again and edit that file, or edit on_hand and give \
+             --counted-at. {OVERWRITE}. --force-counts sets all counts, which undoes the sales since. No import changes a balance"
+        );
+        return Ok(refuse(&notes, &why));
     }
     say_all(notes);
     let mut applied = Ok(());
     if !args.dry_run {
         summary = Summary::default();
         applied = apply::run(&planner, &mut summary).await;
+    }
+    if !summary.put_on_sale.is_empty() {
+        say(&format!("put on sale: {}", list(summary.put_on_sale.iter().map(|it| quote(it)), usize::MAX)));
     }
     say_left_out(&summary.report);
     applied?;
@@ -180,32 +193,20 @@ async fn plan_and_apply(
 
 /// Plans the whole file without writing. Also returns whether an unedited value of an export differs from the shop's.
 async fn check(args: &ImportArgs, planner: &Planner<'_>) -> anyhow::Result<(Summary, bool)> {
-    planner.purpose.set(if args.dry_run { Purpose::DryRun } else { Purpose::Check });
+    let purpose = if args.dry_run { Purpose::Predict } else { Purpose::Check };
     let (mut summary, mut has_outdated_values) = (Summary::default(), false);
     let mut progress = kassa_client::progress::show("comparing");
     let add = |changes: Vec<Change>| {
         for change in changes {
-            change
-                .rows
-                .iter()
-                .filter(|_| args.print)
-                .for_each(|row| print::row(planner.kind(), row, Some(&change)));
+            if args.print {
+                change.rows.iter().for_each(|row| print::row(planner.kind(), row, Some(&change)));
+            }
             has_outdated_values |= change.writes.has_outdated_values;
-            let (is_new, is_changed, mut writes) =
-                (change.before.is_none(), change.has_effect(), change.writes);
-            writes.messages.extend(writes.adjustments.into_iter().filter_map(|it| it.shortfall));
-            let counted_before = writes.counted_before.len() as u64;
-            summary.add(Outcome {
-                is_imported: writes.has_rows,
-                is_new,
-                is_changed,
-                counted_before,
-                messages: writes.messages,
-            });
+            summary.add(change.into_outcome());
         }
         progress(summary.seen, planner.table.accounts);
     };
-    planner.each_batch(async |changes| Ok(changes), add).await?;
+    planner.each_batch(purpose, async |changes| Ok(changes), add).await?;
     Ok((summary, has_outdated_values))
 }
 

@@ -10,7 +10,7 @@ use kassa_contract::v1::check_id;
 #[derive(Args, Clone, Debug, Default)]
 #[group(skip)]
 pub struct Options {
-    /// Take sku, price, stock, customer, balance, currency, location, name or for_sale from the column NAME; may be given several times. With name=NAME, the file's names replace those in the shop
+    /// Take sku, price, stock, customer, balance, currency, location, name or for_sale from the column NAME; may be given several times. FIELD= ignores the field's column. With name=NAME, the file's names replace those in the shop
     #[arg(long = "column", value_name = "FIELD=NAME", value_parser = parse_column)]
     pub(crate) columns: Vec<(Field, String)>,
     /// The currency of all prices or balances, such as EUR; '' confirms the unnamed currency, and ignores a column of currencies [default: the unnamed currency]
@@ -37,16 +37,16 @@ pub struct Options {
     /// Skip and list the wrong rows, and import the others
     #[arg(long)]
     pub(crate) skip_bad_rows: bool,
-    /// Set all counts of a kassa export, also for items that have changed since. This undoes their sales
+    /// Set all counts, also of items that were sold since the file was written or exported. This undoes those sales
     #[arg(long)]
     pub(crate) force_counts: bool,
-    /// Set all prices, names and for_sale of a kassa export, also those that are unedited or have changed since
+    /// Set all prices, names and for_sale of a kassa export, also those that are unedited or have changed since. This ends recalls
     #[arg(long)]
     pub(crate) overwrite: bool,
     /// What is for sale, if the file sells an item that is off sale in kassa [default: the row is reported]
     #[arg(long, value_name = "WHICH")]
     pub(crate) for_sale: Option<ForSale>,
-    /// Make ids such as mug:Blue:XL from Shopify's handle and options
+    /// Make ids such as mug:Blue:XL from Shopify's handle and options, or id:13 from WooCommerce's product number
     #[arg(long, value_name = "ROWS")]
     pub(crate) ids_from_handles: Option<HandleIds>,
     /// Take WooCommerce's sale price where the sale runs now; =false takes the regular price
@@ -74,11 +74,11 @@ pub enum Mark {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ForSale {
-    /// The file is right: its published products are put on sale
+    /// The file is right: its published products are put on sale, which ends their recalls
     File,
-    /// An item that is off sale in kassa stays so
+    /// An item that was taken off sale in kassa stays so, and is not reported
     Keep,
-    /// All of the file's items, drafts too, as in a shop with a till
+    /// Drafts count as published, as in a shop with a till
     All,
 }
 
@@ -111,11 +111,20 @@ pub enum Field {
 impl Options {
     /// The column name that `--column` gives for a field. If the field is given several times, the last name wins.
     pub(crate) fn column(&self, field: Field) -> Option<&str> {
+        self.column_flag(field).filter(|name| !name.is_empty())
+    }
+
+    fn column_flag(&self, field: Field) -> Option<&str> {
         self.columns.iter().rfind(|(named, _)| *named == field).map(|(_, name)| name.as_str())
     }
 
-    /// Whether `--currency ''` or `--location ''` turns the field's column off.
+    /// Whether a flag turns the field's column off.
     pub(crate) fn ignores(&self, field: Field) -> bool {
+        self.column_flag(field) == Some("") || self.means_unnamed(field)
+    }
+
+    /// Whether `--currency ''` or `--location ''` is given.
+    pub(crate) fn means_unnamed(&self, field: Field) -> bool {
         (field == Field::Currency && self.currency == Some(None))
             || (field == Field::Location && self.location.as_deref() == Some(""))
     }
@@ -142,13 +151,13 @@ fn parse_location(text: &str) -> Result<String, String> {
 }
 
 fn parse_column(text: &str) -> Result<(Field, String), &'static str> {
-    let (field, name) = text
-        .split_once('=')
-        .filter(|(_, name)| !name.trim().is_empty())
-        .ok_or("it looks like sku=Article")?;
+    let (field, name) = text.split_once('=').ok_or("it looks like sku=Article")?;
     let field = Field::from_str(field.trim(), true).map_err(
         |_| "the fields are sku, price, stock, customer, balance, currency, location, name and for_sale, as in sku=Article",
     )?;
+    if name.trim().is_empty() && matches!(field, Field::Sku | Field::Customer) {
+        return Err("the column of ids cannot be ignored; name it, as in sku=Article");
+    }
     Ok((field, name.trim().to_owned()))
 }
 

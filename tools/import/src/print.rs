@@ -1,22 +1,31 @@
 //! `--print`: each row as it was understood, as a line of JSON.
 
+use crate::options::Field;
 use crate::plan::Change;
 use crate::row::{Kind, Row};
 use kassa_terminal::print;
-use serde_json::{Value, json};
+use serde_json::json;
 
-/// Prints a row. With its `change`, the line also says whether the account is new, or else which values the row replaces.
+/// Prints a row. With its `change`, the line also says whether the account is new, or else which values the row replaces, and
+/// how many units result if that is not the row's count.
 pub fn row(kind: Kind, row: &Row, change: Option<&Change>) {
     let is_item = kind == Kind::Items;
     let (id, amount) = if is_item { ("sku", "price") } else { ("customer", "balance") };
-    let planned = change.map(|Change { before, writes, .. }| {
+    let (mut planned, mut resulting) = (None, None);
+    if let Some(Change { before, writes, .. }) = change {
+        let on_hand =
+            before.as_ref().and_then(|it| it.units_at(row.location.as_deref())).map(|it| it.on_hand);
+        let step = writes.steps.iter().find(|step| step.adjustment.location == row.location);
+        let gain = step.map_or(0, |step| step.gain);
         let replaced = writes.replaced.iter().filter(|it| it.0 == row.number).map(|it| (it.1, it.2.clone()));
-        if before.is_some() {
-            ("replaces", Value::from_iter(replaced))
-        } else {
-            ("new", writes.has_rows.into())
-        }
-    });
+        let stock = (gain != 0 && row.stock.is_some()).then(|| (Field::Stock, json!(on_hand)));
+        let replaces = || replaced.chain(stock).map(|(field, value)| (field.to_string(), value)).collect();
+        planned =
+            Some(if before.is_some() { ("replaces", replaces()) } else { ("new", json!(writes.has_rows)) });
+        let units = i128::from(on_hand.unwrap_or_default()) + gain;
+        resulting =
+            row.count().filter(|count| units != (*count).into()).map(|_| ("resulting_stock", json!(units)));
+    }
     let fields = [
         Some((id, json!(row.id))),
         Some((amount, json!(row.money().map(|it| it.to_string())))),
@@ -26,6 +35,7 @@ pub fn row(kind: Kind, row: &Row, change: Option<&Change>) {
         row.name.as_ref().map(|it| ("name", json!(it.value))),
         row.for_sale.as_ref().map(|it| ("for_sale", json!(it.value))),
         planned,
+        resulting,
     ];
     // A JSON object would sort its fields by name.
     let fields =

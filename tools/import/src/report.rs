@@ -2,7 +2,7 @@
 
 use kassa_contract::text;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, io};
 
 /// Longer cells are cut off in messages. A cell may hold a whole product description.
@@ -55,6 +55,12 @@ pub struct Message {
 impl Message {
     pub fn new(severity: Severity, row: u64, text: impl Into<Text>) -> Self {
         Self { severity, row, column: None, detail: String::new(), text: text.into() }
+    }
+
+    /// Reports a count or a balance, with its id and any named location.
+    pub fn reported_at(row: u64, id: &str, location: Option<&str>, text: impl Into<Text>) -> Self {
+        let place = location.map(|it| format!(" at {}", quote(it))).unwrap_or_default();
+        Self::new(Severity::Reported, row, text).with(quote(id) + &place)
     }
 
     /// Adds to the particular part of the message.
@@ -127,6 +133,10 @@ impl Report {
         }
         lines
     }
+}
+
+pub fn wrong_rows(messages: &[Message]) -> BTreeSet<u64> {
+    messages.iter().filter(|it| it.severity == Severity::Wrong).map(|it| it.row).collect()
 }
 
 fn distinct<'a>(rows: impl IntoIterator<Item = &'a u64>) -> Vec<u64> {

@@ -34,10 +34,19 @@ pub struct Row {
     pub export: Option<Exported>,
     /// Shopify or WooCommerce does not sell the product.
     pub is_draft: bool,
+    /// `for_sale` is true because Shopify or WooCommerce sells the product.
+    pub is_published: bool,
     /// The row is ignored if its item does not exist.
     pub is_optional: bool,
-    /// The id that an earlier import may have given to this variant of Shopify.
-    pub other_id: Option<String>,
+    pub other_id: Option<OtherId>,
+}
+
+/// The id that an earlier import may have given to a product of Shopify or WooCommerce.
+#[derive(Clone, Debug)]
+pub struct OtherId {
+    pub id: String,
+    /// How the product gets that id again.
+    pub advice: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,5 +127,9 @@ impl Row {
     /// A message that begins with the row's id.
     pub fn message(&self, severity: Severity, text: impl Into<Text>) -> Message {
         Message::new(severity, self.number, text).with(quote(&self.id))
+    }
+
+    pub fn report_count(&self, text: impl Into<Text>) -> Message {
+        Message::reported_at(self.number, &self.id, self.location.as_deref(), text)
     }
 }

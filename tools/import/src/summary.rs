@@ -10,6 +10,8 @@ pub struct Outcome {
     pub is_imported: bool,
     pub is_new: bool,
     pub is_changed: bool,
+    /// The SKU, if the item existed and was off sale.
+    pub put_on_sale: Option<String>,
     /// How many of its counts an earlier run under this `--id` had set.
     pub counted_before: u64,
     pub messages: Vec<Message>,
@@ -23,6 +25,7 @@ pub struct Summary {
     changed: u64,
     unchanged: u64,
     counted_before: u64,
+    pub put_on_sale: Vec<String>,
     pub report: Report,
 }
 
@@ -36,6 +39,7 @@ impl Summary {
             Outcome { .. } => self.unchanged += 1,
         }
         self.counted_before += outcome.counted_before;
+        self.put_on_sale.extend(outcome.put_on_sale);
         self.report.extend(outcome.messages);
     }
 

@@ -91,7 +91,7 @@ fn open_orders_in_euros_survive_a_restore_to_more_shards() {
 
 /// An empty cluster takes the exports, with each amount in its currency and each count at its location.
 fn check_import(mut shop: Shop) {
-    let tables = ["prices", "items", "locations", "customers", "balances"];
+    let tables = ["items", "prices", "locations", "customers", "balances"];
     for name in tables {
         fs::write(shop.path(&format!("{name}.csv")), shop.output(&["export", name])).unwrap();
     }
@@ -109,9 +109,8 @@ fn check_import(mut shop: Shop) {
     shop.switch("empty", 1, 1);
     let url = format!("http://127.0.0.1:{}", shop.plan.http(0));
     for name in tables {
-        let (file, flag) =
-            (shop.path(&format!("{name}.csv")), (name == "locations").then_some("--force-counts"));
-        expect(0, kassa().args(["import", &file, "--id", name, "--url", &url]).args(flag));
+        let (file, flags) = (shop.path(&format!("{name}.csv")), ["--overwrite", "--force-counts"]);
+        expect(0, kassa().args(["import", &file, "--id", name, "--url", &url]).args(flags));
     }
     assert_eq!(state(&shop), before);
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::SeqCst};
 
 impl Shop {
     /// A time that is later than all entries so far, and not later than any further one.
-    fn now(&self) -> Timestamp {
+    pub(super) fn now(&self) -> Timestamp {
         let stamp = || {
             let path = format!("items/CLOCK/adjustments/{}", Timestamp::now().as_nanosecond());
             self.put(&path, r#"{"delta": 1, "reason": "tick"}"#);
@@ -84,9 +84,13 @@ fn the_time_is_absolute_and_neither_in_the_future_nor_trimmed() {
     let (shop, file) = (Shop::start(), "sku,price,stock\nMUG,1,10\n");
     let [trimmed, kept] = [shop.now(), shop.now()];
     expect(0, &mut shop.plan.operate(0, &["trim", "--without-backup", "--before", &kept.to_string()]));
-    for (time, cause) in
-        [("10min ago", "with its date"), ("2999-01-01", "future"), (&trimmed.to_string(), "trimmed")]
-    {
+    for (time, cause) in [
+        ("10min ago", "with its date"),
+        ("2020-03-01", "time of day"),
+        ("2020-03-01 +01:00", "time of day"),
+        ("2999-01-01 18:00", "future"),
+        (&trimmed.to_string(), "trimmed"),
+    ] {
         let said = shop.import(&format!("count --counted-at={time}"), file, 2, "");
         assert!(said.contains(cause) && shop.lacks("MUG"), "{said}");
     }

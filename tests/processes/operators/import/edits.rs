@@ -22,7 +22,7 @@ impl Shop {
 }
 
 /// Sets one cell in the row of `id`. A column that the export lacks is added.
-fn edit(export: &str, id: &str, column: &str, value: &str) -> String {
+pub(super) fn edit(export: &str, id: &str, column: &str, value: &str) -> String {
     let mut rows: Vec<Vec<&str>> = export.lines().map(|line| line.split(',').collect()).collect();
     let index = rows[0].iter().position(|name| *name == column).unwrap_or(rows[0].len());
     for (number, row) in rows.iter_mut().enumerate() {
@@ -180,26 +180,21 @@ fn an_export_that_a_spreadsheet_has_only_saved_changes_nothing() {
 fn another_cluster_gets_names_and_recalls_but_no_promised_units() {
     let first = Shop::with_mug_and_lamp();
     first.put("items/MUG", r#"{"prices": {"EUR": "6"}, "for_sale": false}"#);
-    let ways: [&[_]; 2] = [
-        &["items", "prices", "locations"],
-        &["prices", "items --force-counts --column=name=name", "locations --force-counts"],
-    ];
-    for imports in ways {
-        let second = Shop::start();
-        for name in imports.iter().flat_map(|name| [name, name]) {
-            second.accepts(name, &first.export_csv(name.split(' ').next().unwrap()));
-        }
-        let mug = second.json("items/MUG");
-        assert_eq!(
-            json!([mug["price"], mug["prices"], mug["name"], mug["for_sale"], mug["on_hand"]]),
-            json!(["5", {"EUR": "6"}, "=Red mug", false, 1198])
-        );
-        assert_eq!(second.listing("LAMP"), json!([{"EUR": "4"}, {"berlin": 7}]));
-        assert_eq!(
-            [second.get("items/LAMP", "for_sale"), second.get("items/LAMP", "has_price")],
-            ["false"; 2]
-        );
+    first.put("customers/buyer/adjustments/a", r#"{"delta": "40", "currency": "EUR", "reason": "gift"}"#);
+    let second = Shop::start();
+    for table in
+        ["items", "prices", "locations", "customers", "balances"].into_iter().flat_map(|table| [table; 2])
+    {
+        second.accepts(&format!("{table} --overwrite --force-counts"), &first.export_csv(table));
     }
+    let mug = second.json("items/MUG");
+    assert_eq!(
+        json!([mug["price"], mug["prices"], mug["name"], mug["for_sale"], mug["on_hand"]]),
+        json!(["5", {"EUR": "6"}, "=Red mug", false, 1198])
+    );
+    assert_eq!(second.listing("LAMP"), json!([{"EUR": "4"}, {"berlin": 7}]));
+    assert_eq!([second.get("items/LAMP", "for_sale"), second.get("items/LAMP", "has_price")], ["false"; 2]);
+    assert_eq!(second.json("customers/buyer")["balances"], json!({"EUR": "40"}));
     let unchecked = edit(&first.export_csv("items"), "LAMP", "id_check", "").replace("LAMP", "TORCH");
     first.reports("typed", &unchecked, "\"TORCH\" does not exist, and a new item needs a price");
 }
@@ -210,4 +205,76 @@ fn an_export_shows_the_named_amounts() {
     shop.put("customers/buyer/adjustments/a", r#"{"delta": "40", "currency": "EUR", "reason": "gift"}"#);
     let [items, customers] = ["items", "customers"].map(|table| shop.export_csv(table));
     assert!(items.contains(",EUR 4,7,7,") && customers.contains(",EUR 40,"), "{items}{customers}");
+}
+
+#[test]
+fn an_unedited_row_brings_back_no_removed_price() {
+    let shop = Shop::start();
+    shop.accepts("opening", "sku,price,currency\nMUG,10,EUR\nMUG,8,GBP\nCUP,3,EUR\n");
+    let file = edit(&shop.export_csv("prices"), "CUP", "price", "4") + "CUP,GBP,2,,\n";
+    shop.put("items/MUG", r#"{"prices": {"EUR": "10"}}"#);
+    shop.notes("spring", &file, "or Replace All has also changed exported_price");
+    assert_eq!(
+        [shop.listing("MUG"), shop.listing("CUP")],
+        [json!([{"EUR": "10"}, {}]), json!([{"EUR": "4", "GBP": "2"}, {}])]
+    );
+}
+
+#[test]
+fn a_value_that_was_replaced_with_its_copy_is_reported() {
+    let shop = Shop::start();
+    shop.accepts("opening", "sku,price,stock,name\nMUG,19.99,777,Beaker\nPAN,24,5,Pan\n");
+    let file = edit(&shop.export_csv("items"), "PAN", "price", "26");
+    for (old, new, column) in
+        [("19.99", "21.99", "price"), (",777", ",778", "on_hand"), ("Beaker", "Mug", "name")]
+    {
+        let words = format!("keeps its {column}, since Replace All");
+        shop.reports("spring", &file.replace(old, new).replace("true", "TRUE"), &words);
+    }
+    assert_eq!([shop.item("MUG"), shop.item("PAN")], [["19.99", "777"], ["26", "5"]]);
+    shop.accepts("spring --column=price=", &edit(&shop.export_csv("items"), "PAN", "price", "27"));
+    assert_eq!(shop.item("PAN"), ["26", "5"]);
+}
+
+#[test]
+fn a_price_that_was_only_rounded_is_reported() {
+    let shop = Shop::start();
+    shop.accepts("opening --currency=EUR", "sku,price\nWASHER,0.004\nMUG,7.25\n");
+    let (export, price) = (shop.export_csv("prices"), || shop.listing("WASHER")[0]["EUR"].clone());
+    for file in [edit(&export, "WASHER", "price", "0.00"), export.replace("0.004", "0.00")] {
+        shop.reports("rounded", &file, "may only have rounded");
+        assert_eq!(price(), "0.004");
+    }
+    shop.accepts("edited", &edit(&edit(&export, "WASHER", "price", "0.01"), "MUG", "price", "7.3"));
+    assert_eq!((price(), shop.listing("MUG")), (json!("0.01"), json!([{"EUR": "7.3"}, {}])));
+    shop.accepts("undo --overwrite", &export);
+    shop.accepts("meant --overwrite", &edit(&export, "WASHER", "price", "0.00"));
+    assert_eq!(price(), "0");
+}
+
+#[test]
+fn force_counts_sets_the_counts_of_an_unedited_export() {
+    let shop = Shop::start();
+    shop.accepts("opening", "sku,price,stock\nMUG,5,8\n");
+    let export = shop.export_csv("items");
+    sell(shop.port(), "1", "MUG");
+    shop.put("items/MUG", r#"{"price": "6"}"#);
+    shop.notes("back --force-counts", &export, "has another price in the shop");
+    assert_eq!(shop.item("MUG"), ["6", "8"]);
+}
+
+#[test]
+fn a_recall_does_not_wait_for_an_edit_of_the_price() {
+    let shop = Shop::start();
+    shop.accepts("opening", "sku,price,stock\nMUG,10,500\n");
+    let file = edit(&edit(&shop.export_csv("items"), "MUG", "price", "11"), "MUG", "for_sale", "false");
+    // Unlike a sale, a delivery changes the version also after the recall.
+    let pod = shop.port();
+    let deliver = move || {
+        let path = format!("items/MUG/adjustments/{}", jiff::Timestamp::now().as_nanosecond());
+        put(pod, &path, r#"{"delta": 1, "reason": "delivery"}"#);
+    };
+    let (code, _, said) = shop.import_at(proxy_with(pod, deliver, |_, _| None).0, "recall", &file);
+    assert!(code == 1 && said.contains("in the office or with PUT /v1/items/{sku}"), "{said}");
+    assert_eq!([shop.get("items/MUG", "for_sale"), shop.get("items/MUG", "price")], ["false", "10"]);
 }

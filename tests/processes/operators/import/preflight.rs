@@ -120,8 +120,9 @@ fn a_location_in_another_spelling_is_not_added() {
     shop.refuses("new --currency=EUR --location=1", "sku,price,stock\nCUP,3,1\n", meant);
 
     let file = "sku,stock,location\nLAMP,10,1\nLAMP,3,002\n";
-    shop.import("count --skip-bad-rows", file, 1, "1 item: 0 new, 1 changed, 0 unchanged; 1 bad row skipped");
-    assert_eq!(shop.listing("LAMP")[1], json!({"001": 10, "002": 3}));
+    let summary = "1 item: 0 new, 0 changed, 1 unchanged; 1 row reported; 1 bad row skipped";
+    shop.import("count --skip-bad-rows", file, 1, summary);
+    assert_eq!(shop.listing("LAMP")[1], json!({"001": 10}));
     shop.accepts("count --allow-similar-ids", file);
     assert_eq!(shop.listing("LAMP")[1], json!({"001": 10, "002": 3, "1": 10}));
 }

@@ -16,22 +16,55 @@ impl Shop {
 }
 
 #[test]
-fn a_draft_is_off_sale_and_only_a_flag_puts_an_item_back() {
-    let shop = Shop::start();
+fn a_draft_goes_on_sale_once_it_is_published_and_only_a_flag_ends_a_recall() {
+    let (shop, both) = (Shop::start(), products("active", "active"));
     shop.accepts("a", &products("active", "draft"));
     assert_eq!(shop.sells(), [true, false]);
     assert_eq!(shop.item("TEA"), ["3", "4"]);
     assert_eq!(shop.get("items/TEA", "name"), "Tea");
 
-    let next_day = products("archived", "active").replace(",4,3", ",6,3.5");
-    shop.reports("b", &next_day, "\"TEA\" is for sale in the file, but stays off sale");
-    assert_eq!(shop.item("TEA"), ["3.5", "6"]);
-    shop.accepts("b --for-sale=keep", &next_day);
-    assert_eq!(shop.sells(), [false, false]);
-    shop.accepts("b --for-sale=file", &next_day);
+    shop.notes("b", &products("archived", "active"), "put on sale: \"TEA\"\n");
     assert_eq!(shop.sells(), [false, true]);
-    shop.accepts("b --for-sale=all", &next_day);
+    shop.put("items/TEA", r#"{"for_sale": false}"#);
+    for name in ["c", "c --for-sale=all"] {
+        shop.reports(
+            name,
+            &both,
+            "2 rows (2-3), such as row 2: \"MUG\" is for sale in the file, but stays off sale",
+        );
+    }
+    shop.accepts("c --for-sale=keep", &both);
+    assert_eq!(shop.sells(), [false, false]);
+    shop.notes("c --for-sale=file", &both, "put on sale: \"MUG\", \"TEA\"\n");
     assert_eq!(shop.sells(), [true, true]);
+
+    let export = shop.export_csv("items");
+    shop.put("items/TEA", r#"{"for_sale": false}"#);
+    shop.refuses("d", &export, "which ends recalls");
+    shop.notes("d --overwrite", &export, "put on sale: \"TEA\"\n");
+}
+
+#[test]
+fn an_item_that_was_on_sale_for_a_moment_is_no_draft() {
+    let shop = Shop::start();
+    shop.put("items/MUG", r#"{"price": "7"}"#);
+    shop.put("items/TEA", r#"{"price": "3", "for_sale": false}"#);
+    shop.now();
+    shop.put("items/MUG", r#"{"for_sale": false}"#);
+    // These entries fill the first page of the statement.
+    (0..12).for_each(|n| shop.put("items/TEA", &format!(r#"{{"name": "Tea {n}"}}"#)));
+    shop.accepts("till --for-sale=keep", &products("active", "active"));
+    assert_eq!(shop.sells(), [false, true]);
+}
+
+#[test]
+fn the_inventory_skips_the_drafts_that_the_products_have_skipped() {
+    let (shop, inventory) =
+        (Shop::start(), "Handle,SKU,Location,Available\nmug,MUG,Leeds,2\ntea,TEA,Leeds,1\n");
+    shop.accepts("products --published-only --column=stock=", &products("active", "draft"));
+    shop.reports("inventory", inventory, "\"TEA\" does not exist");
+    shop.notes("inventory --published-only", inventory, "\"TEA\" does not exist, and is skipped");
+    assert!(shop.lacks("TEA") && shop.listing("MUG")[1]["Leeds"] == 2 && shop.item("MUG") == ["7", "0"]);
 }
 
 #[test]

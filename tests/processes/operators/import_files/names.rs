@@ -53,3 +53,15 @@ fn a_file_may_have_only_names_unless_its_prices_may_be_overlooked() {
     refuses("", "sku,name,colour\nA,Mug,red\n", "give --column name=\"name\" to import no prices");
     refuses(FLAG, "sku,price,name\nA,1,Mug\n", "no column \"Title\"");
 }
+
+#[test]
+fn a_variation_of_woocommerce_gets_its_attributes_and_no_html() {
+    let file = "ID,Type,SKU,Name,Regular price,Parent,Attribute 1 name,Attribute 1 value(s),Attribute 2 value(s)\n\
+                2,variation,A,Salt &amp; Pepper,2,id:1,Size,\"1\\,5 l\",Red &amp; blue\n\
+                1,variable,,Salt &amp; Pepper,,,Size,\"S, M\",\n\
+                3,variation,B,Salt &amp; Pepper - M,2,id:1,Size,M,\n\
+                4,simple,R&amp;D,Tom&#8217;s R&D &amp;amp; co,2,,Size,M,\n";
+    let expected = "A|Salt & Pepper - 1,5 l, Red & blue\nB|Salt & Pepper - M\nR&amp;D|Tom’s R&D &amp; co\n";
+    assert_eq!(names("", file), expected);
+    assert_eq!(names("", "sku,name\nA,R&amp;D\n"), "A|R&amp;D\n");
+}

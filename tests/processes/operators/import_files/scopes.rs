@@ -103,3 +103,28 @@ fn each_layout_of_shopifys_inventory_gives_the_units_that_are_for_sale() {
     assert!(read_with("--column stock=on_hand", older).starts_with("007||10 at Köln\n"));
     assert!(read_with("--ids-from-handles all", INVENTORY).starts_with("mug:S||5 at Köln\n"));
 }
+
+#[test]
+fn a_cell_may_have_the_sign_of_the_flag_s_currency() {
+    for (code, sign) in [("EUR", "€"), ("PLN", "zł"), ("BRL", "R$"), ("SGD", "$")] {
+        let file = format!("sku,price,currency\nA,9,{sign}\n");
+        assert_eq!(read_with(&format!("--currency {code}"), &file), format!("A|9| in {code}\n"));
+        refuses("--currency GBP", &file, "neither the code nor the sign of GBP");
+    }
+}
+
+#[test]
+fn an_empty_name_ignores_the_column_of_any_field() {
+    let file = "sku,price,currency,stock,location,for_sale,name\nA,9,EUR,3,x,false,Mug\n";
+    for (flags, row) in [
+        ("--column price=", "A||3 at x off sale"),
+        ("--column currency= --currency GBP", "A|9|3 in GBP at x off sale"),
+        ("--column stock=", "A|9| in EUR off sale"),
+        ("--column location= --location y", "A|9|3 in EUR at y off sale"),
+        ("--column for_sale=", "A|9|3 in EUR at x"),
+    ] {
+        assert_eq!(read_with(flags, file).trim_end(), row);
+    }
+    assert!(!dry_run("--column name=", file).contains("Mug"));
+    assert!(dry_run("--column sku=", file).ends_with("exit 2\n"));
+}

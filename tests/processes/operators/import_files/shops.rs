@@ -135,3 +135,9 @@ fn a_flag_that_would_do_nothing_is_an_error() {
     assert_eq!(read_with("--published-only --sale-prices --stock-status", own), "A|15|0\nB|| off sale\n");
     refuses("--overwrite", "sku,price\nA,1\n", "needs a file that `kassa export` wrote");
 }
+
+#[test]
+fn a_woocommerce_export_without_quantities_counts_nothing() {
+    assert_eq!(shown("ID,Type,SKU,Published,In stock?,Regular price\n1,simple,VASE,1,0,11\n"), "VASE|11|\n");
+    assert!(read_with("--column stock=", WOOCOMMERCE).contains("gone|20|\n"));
+}

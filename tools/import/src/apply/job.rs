@@ -2,37 +2,40 @@
 
 use crate::account::Account;
 use crate::client::Refusal;
-use crate::plan::{Adjustment, Change, OTHER_COUNT, Writes};
-use crate::report::{Message, Severity, quote};
+use crate::plan::{BY_HAND, Change, Step, Writes};
+use crate::report::Severity;
 use crate::row::{Kind, Row};
 use crate::summary::Outcome;
+use crate::write::{Amount, Key, Settings, Write};
 use kassa_contract::level::Level;
 use kassa_contract::text::escape;
-use serde_json::{Value, json};
 
-/// The most writes of an item that may fail because its version has changed, which each sale does.
+/// The most writes of an account that may fail because it has changed since its plan, which each sale does.
 const ATTEMPTS_MAX: usize = 20;
+/// The refusals that a plan foresees, unless the account has changed, or the plan has spared a lookup.
+const FORESEEN: [&str; 5] =
+    ["version_mismatch", "id_reused", "count_below_held", "too_many_locations", "too_many_currencies"];
+const BUSY: &str = "was being sold just then";
 
+#[derive(Default)]
 pub struct Job {
     /// What is still to be sent.
     change: Change,
-    /// The ids of the adjustments that are made or refused.
+    /// The ids of the adjustments that are made or given up.
     settled: Vec<String>,
     attempts: usize,
-    /// The last write takes fewer units than were planned.
-    pub needs_further_step: bool,
+    has_mismatched: bool,
+    has_given_up_settings: bool,
+    /// A count that lowers was given up.
+    has_surplus: bool,
+    /// The next write does less than was planned, so the rest needs another plan.
+    pub is_partial: bool,
     outcome: Outcome,
 }
 
 impl Job {
     pub fn new(change: Change) -> Self {
-        Self {
-            change,
-            settled: Vec::new(),
-            attempts: 0,
-            needs_further_step: false,
-            outcome: Outcome::default(),
-        }
+        Self { change, ..Self::default() }
     }
 
     pub fn rows(&self) -> &[Row] {
@@ -44,92 +47,86 @@ impl Job {
     }
 
     pub fn has_writes(&self) -> bool {
-        self.change.writes.settings.is_some() || !self.change.writes.adjustments.is_empty()
+        self.change.writes.settings.is_some() || !self.change.writes.steps.is_empty()
     }
 
-    /// A row of a bulk request: the settings, unless they are sent, and the next adjustment.
-    pub fn next_write(&self, kind: Kind, level: Level) -> Value {
-        let Writes { settings, if_version, adjustments, .. } = &self.change.writes;
-        let mut body = settings.clone().unwrap_or_default();
-        if kind == Kind::Items && body.is_empty() {
-            if level >= Level::COMMERCE {
-                // Pods before release 0.7.0 need a setting in each row, and this one changes nothing.
-                body.insert("locations".into(), json!([]));
-            } else if let Some(item) = &self.change.before {
-                // A row needs a price. The version keeps it from undoing a newer one.
-                body.insert("price".into(), item.amount.clone().into());
-                body.insert("if_version".into(), item.version.into());
-            }
+    /// The settings, unless they are sent, and the next adjustment.
+    pub fn next_write(&self, kind: Kind, level: Level) -> Write<'_> {
+        let Writes { settings, if_version, steps, .. } = &self.change.writes;
+        let mut write = Write {
+            key: if kind == Kind::Items { Key::Sku(self.id()) } else { Key::Customer(self.id()) },
+            settings: settings.clone().unwrap_or_default(),
+            locations: None,
+            if_version: if_version.or(steps.first().and_then(|step| step.item_version)),
+            adjustment: steps.first().map(|step| &step.adjustment),
+        };
+        if kind == Kind::Customers {
+        } else if steps.first().is_some_and(|step| step.opens) {
+            // The steps at new locations come last, and the first of them adds all.
+            write.locations = steps.iter().map(|step| step.adjustment.location.as_deref()).collect();
+        } else if write.settings != Settings::default() {
+        } else if level >= Level::COMMERCE {
+            // Pods before release 0.7.0 need a setting in each row, and this one changes nothing.
+            write.locations = Some(Vec::new());
+        } else if let Some(item) = &self.change.before {
+            // A row needs a price. The version keeps it from undoing a newer one.
+            (write.settings.price, write.if_version) = (Some(item.amount.clone()), Some(item.version));
         }
-        body.insert(if kind == Kind::Items { "sku" } else { "id" }.into(), self.id().into());
-        body.extend(if_version.map(|version| ("if_version".into(), version.into())));
-        body.extend(adjustments.first().map(|adjustment| ("adjustment".into(), adjustment.body.clone())));
-        body.into()
+        write
     }
 
     /// Records that the last write has left the account as `after`.
     pub fn succeed(&mut self, after: &Account) {
         self.outcome.is_new |= self.change.before.is_none();
+        self.outcome.put_on_sale = self.outcome.put_on_sale.take().or(self.change.put_on_sale());
         self.outcome.is_changed |= self.change.writes.settings.take().is_some();
         self.change.writes.if_version = None;
-        let Some(adjustment) = self.settle_adjustment() else { return };
-        if self.was_repeat(&adjustment, after) {
-            self.outcome.counted_before += 1;
-        } else {
-            self.outcome.is_changed |= adjustment.has_effect;
-            self.outcome.messages.extend(adjustment.shortfall);
+        match self.settle_step() {
+            Some(step) if self.was_repeat(&step, after) => self.outcome.counted_before += 1,
+            Some(step) => {
+                self.outcome.is_changed |= step.has_effect();
+                self.outcome.messages.extend(step.report);
+            }
+            None => {}
         }
-    }
-
-    /// Whether the write was refused only because the item has changed since its plan.
-    pub fn may_plan_again(&mut self, refusal: &Refusal) -> bool {
-        let has_delta =
-            self.change.writes.adjustments.first().is_some_and(|it| it.body["delta"] != Value::Null);
-        // A delta's id was unused in the plan, so a late write of an interrupted run has come in between.
-        let is_outdated = refusal.code == "version_mismatch" || (refusal.code == "id_reused" && has_delta);
-        self.attempts += usize::from(is_outdated);
-        is_outdated && self.attempts < ATTEMPTS_MAX
     }
 
     /// Makes the next write take only half as many units, since some were sold after the plan. Asking for all that are left would
     /// lose the race against the buyers again and again.
     pub fn take_fewer_units(&mut self) {
-        let adjustment = &mut self.change.writes.adjustments[0];
-        let half = adjustment.body["delta"].as_i64().unwrap_or_default() / 2;
-        (adjustment.body["delta"], adjustment.shortfall) = (half.into(), None);
-        self.needs_further_step = true;
+        let step = &mut self.change.writes.steps[0];
+        step.gain /= 2;
+        (step.adjustment.amount, step.report, self.is_partial) = (Amount::Delta(step.gain), None, true);
+    }
+
+    /// Records a refusal, after which the job needs a new plan.
+    pub fn fail(&mut self, refusal: &Refusal) {
+        self.attempts += 1;
+        self.has_mismatched |= refusal.code == "version_mismatch";
+        if self.attempts >= ATTEMPTS_MAX || !FORESEEN.contains(&&*refusal.code) {
+            self.give_up(refusal);
+        }
     }
 
     /// Goes on with a new plan.
     pub fn follow(&mut self, mut change: Change) {
-        change.writes.adjustments.retain(|adjustment| !self.settled.contains(&adjustment.id));
-        change.writes.counted_before.retain(|id| !self.settled.contains(id));
-        (self.change, self.needs_further_step) = (change, false);
-    }
-
-    /// Reports a refused write. If it had an adjustment, the settings are sent again without that.
-    pub fn give_up_write(&mut self, refusal: &Refusal) {
-        let is_of_account = matches!(&*refusal.code, "version_mismatch" | "too_many_locations");
-        let adjustment = self.settle_adjustment().filter(|_| !is_of_account);
-        let text = match &*refusal.code {
-            "id_reused" => OTHER_COUNT.to_owned(),
-            "item_busy" | "version_mismatch" => {
-                "was being sold just then; run the same command again".to_owned()
-            }
-            code => format!("is refused ({}): {}", escape(code), escape(&refusal.detail)),
-        };
-        let row = adjustment.as_ref().map_or(self.rows()[0].number, |it| it.row);
-        let mut message = Message::new(Severity::Reported, row, text).with(quote(self.id()));
-        match adjustment.map(|it| it.location) {
-            Some(Some(location)) => message = message.with(format_args!("at {}", quote(&location))),
-            Some(None) => {}
-            None => self.change.writes = Writes { has_rows: self.outcome.is_changed, ..Writes::default() },
+        let writes = &mut change.writes;
+        writes.steps.retain(|step| !self.settled.contains(&step.adjustment.id));
+        writes.counted_before.retain(|id| !self.settled.contains(id));
+        self.is_partial = false;
+        writes.has_surplus = self.has_surplus;
+        writes.hold_back_gains(self.id());
+        let has_recall = writes.settings.as_ref().is_some_and(|it| it.for_sale == Some(false));
+        if self.has_given_up_settings && change.before.is_none() {
+            *writes = Writes::default();
+        } else if self.has_given_up_settings {
+            (writes.settings, writes.if_version) = (None, None);
+        } else if self.has_mismatched && has_recall && change.before.is_some() {
+            // The item sells too fast for a write with a version. A recall needs none, and must not wait.
+            let settings = Some(Settings { for_sale: Some(false), ..Settings::default() });
+            (*writes, self.is_partial) = (Writes { settings, has_rows: true, ..Writes::default() }, true);
         }
-        // Without its settings, a write has no need for the version that guarded the refused count.
-        if self.change.writes.settings.is_none() {
-            self.change.writes.if_version = None;
-        }
-        self.outcome.messages.push(message);
+        self.change = change;
     }
 
     pub fn finish(mut self) -> Outcome {
@@ -139,22 +136,39 @@ impl Job {
         Outcome { is_imported: writes.has_rows, ..self.outcome }
     }
 
-    fn settle_adjustment(&mut self) -> Option<Adjustment> {
-        let adjustments = &mut self.change.writes.adjustments;
-        let adjustment = (!adjustments.is_empty()).then(|| adjustments.remove(0))?;
-        self.settled.push(adjustment.id.clone());
-        Some(adjustment)
+    /// Reports the part of the last write that was refused: its adjustment, or its settings.
+    fn give_up(&mut self, refusal: &Refusal) {
+        let is_of_settings = refusal.code == "version_mismatch" && self.change.writes.if_version.is_some();
+        let step = if is_of_settings { None } else { self.settle_step() };
+        let text = match &*refusal.code {
+            _ if is_of_settings => format!("{BUSY}, so its price or name stays; set it {BY_HAND}"),
+            "item_busy" | "version_mismatch" => format!("{BUSY}; run the same command again"),
+            code => format!("is refused ({}): {}", escape(code), escape(&refusal.detail)),
+        };
+        self.has_given_up_settings |= step.is_none();
+        self.has_surplus |= step.as_ref().is_some_and(|step| step.gain < 0);
+        self.outcome.messages.push(match step {
+            Some(step) => step.report(self.id(), text),
+            None => self.rows()[0].message(Severity::Reported, text),
+        });
+    }
+
+    fn settle_step(&mut self) -> Option<Step> {
+        let steps = &mut self.change.writes.steps;
+        let step = (!steps.is_empty()).then(|| steps.remove(0))?;
+        self.settled.push(step.adjustment.id.clone());
+        Some(step)
     }
 
     /// Whether the cluster has ignored a count, because an earlier run had set it. Its answer shows that, and so spares a request
     /// for each row: a count that takes effect leaves its number on hand, and makes an entry.
-    fn was_repeat(&self, adjustment: &Adjustment, after: &Account) -> bool {
-        let (Some(count), Some(before)) = (adjustment.body["count"].as_u64(), &self.change.before) else {
+    fn was_repeat(&self, step: &Step, after: &Account) -> bool {
+        let (Amount::Count(count), Some(before)) = (&step.adjustment.amount, &self.change.before) else {
             return false;
         };
-        let location = adjustment.location.as_deref();
+        let location = step.adjustment.location.as_deref();
         let other_entries = if location.is_none() { after.entries_of_settings(before) } else { 0 };
         let units = before.units_at(location).zip(after.units_at(location));
-        units.is_some_and(|(was, now)| now.on_hand != count || now.version == was.version + other_entries)
+        units.is_some_and(|(was, now)| now.on_hand != *count || now.version == was.version + other_entries)
     }
 }

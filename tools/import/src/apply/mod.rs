@@ -13,7 +13,6 @@ use kassa_terminal::fail::{self, Failure};
 
 /// Imports the whole file. `summary` has what was done even if the import stops on the way.
 pub async fn run(planner: &Planner<'_>, summary: &mut Summary) -> Result<(), Failure> {
-    planner.purpose.set(Purpose::Apply);
     let (accounts, mut progress) = (planner.table.accounts, progress::show("importing"));
     let add = |outcomes: Vec<Outcome>| {
         for mut outcome in outcomes {
@@ -23,15 +22,17 @@ pub async fn run(planner: &Planner<'_>, summary: &mut Summary) -> Result<(), Fai
         }
         progress(summary.seen, accounts);
     };
-    planner.each_batch(async |changes| send(planner, changes).await, add).await.map_err(|error| {
-        let all = counted(accounts, &planner.kind().to_string());
-        let advice = "the same command finishes it and doubles nothing";
-        fail::impossible(format!("{error}\nthe import stopped after {} of {all}; {advice}", summary.seen))
-    })
+    planner.each_batch(Purpose::Write, async |changes| send(planner, changes).await, add).await.map_err(
+        |error| {
+            let all = counted(accounts, &planner.kind().to_string());
+            let advice = "the same command finishes it and doubles nothing";
+            fail::impossible(format!("{error}\nthe import stopped after {} of {all}; {advice}", summary.seen))
+        },
+    )
 }
 
-/// Sends a batch in rounds, since a request takes only one write for each account. An account that has changed since its plan
-/// is planned again.
+/// Sends a batch in rounds, since a request takes only one write for each account. After a refusal the account is planned
+/// again, so that its rows get the same messages as in a dry run.
 async fn send(planner: &Planner<'_>, changes: Vec<Change>) -> anyhow::Result<Vec<Outcome>> {
     let mut jobs = Vec::from_iter(changes.into_iter().map(Job::new));
     loop {
@@ -39,20 +40,20 @@ async fn send(planner: &Planner<'_>, changes: Vec<Change>) -> anyhow::Result<Vec
         if open.is_empty() {
             return Ok(jobs.into_iter().map(Job::finish).collect());
         }
-        let bodies = open.iter().map(|job| job.next_write(planner.kind(), planner.level)).collect();
-        let (mut answers, mut outdated) = (planner.client.write(planner.kind(), bodies).await?, Vec::new());
+        let writes = Vec::from_iter(open.iter().map(|job| job.next_write(planner.kind(), planner.level)));
+        let (mut answers, mut outdated) = (planner.client.write(planner.kind(), &writes).await?, Vec::new());
         for job in open {
             match answers.remove(job.id()).context(NOT_KASSA)? {
                 Ok(account) => {
                     job.succeed(&account);
-                    outdated.extend(job.needs_further_step.then_some(job));
+                    outdated.extend(job.is_partial.then_some(job));
                 }
                 Err(refusal) if refusal.code == "out_of_stock" => job.take_fewer_units(),
-                Err(refusal) if job.may_plan_again(&refusal) => outdated.push(job),
-                Err(refusal) => job.give_up_write(&refusal),
+                Err(refusal) => outdated.push_mut(job).fail(&refusal),
             }
         }
-        let changes = planner.plan(outdated.iter().map(|job| job.rows().to_vec()).collect()).await?;
+        let batch = outdated.iter().map(|job| job.rows().to_vec()).collect();
+        let changes = planner.plan(batch, Purpose::Predict).await?;
         outdated.into_iter().zip(changes).for_each(|(job, change)| job.follow(change));
     }
 }

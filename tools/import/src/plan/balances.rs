@@ -3,39 +3,38 @@
 //! Every customer has a balance in the unnamed currency. One in a named currency exists from the first time that the customer
 //! gets such money, and stays even at 0. So a missing balance cannot be one that was spent, and an import can open it.
 
-use super::Planner;
-use super::change::{Adjustment, Writes, adjustment_id};
-use crate::account::Account;
+use super::Case;
+use super::change::{Step, Writes};
+use super::facts::Decided;
+use crate::currency::TOO_MANY;
+use crate::options::Field;
 use crate::report::Severity;
 use crate::row::Row;
+use crate::write::{Amount, adjustment_id};
+use kassa_contract::currency::CURRENCIES_MAX;
 use kassa_contract::money::Money;
 use kassa_contract::text::escape;
 
 const STAYS: &str = "no import changes a balance, so send PUT /v1/customers/{customer}/adjustments/{id}";
 
-impl Planner<'_> {
-    pub(super) async fn plan_balances(
-        &self,
-        rows: &[&Row],
-        customer: Option<&Account>,
-        writes: &mut Writes,
-    ) -> anyhow::Result<()> {
+impl Case<'_> {
+    pub(super) fn plan_balances(&self, rows: &[&Row], writes: &mut Writes) -> Decided<()> {
+        let customer = self.account;
         let mut balances = Vec::from_iter(rows.iter().filter_map(|row| Some((*row, row.amount.as_ref()?))));
         // The unnamed currency goes into the write that creates the customer, or an interruption could leave it at 0 for good.
         balances.sort_by_key(|(row, _)| row.currency);
         for (row, wanted) in balances {
             let (code, amount) = (row.currency.map(|it| it.to_string()), wanted.value.to_string());
+            let id = adjustment_id(self.planner.name, code.as_deref());
             let Some((customer, balance)) = customer.and_then(|it| Some((it, it.amount_in(row.currency)?)))
             else {
-                if customer.is_none() || wanted.value != Money::ZERO {
-                    writes.replaced.push((row.number, "balance", ().into()));
-                    writes.adjustments.push(Adjustment::new(
-                        self.name,
-                        row,
-                        ("currency", code),
-                        ("delta", amount.into()),
-                        true,
-                    ));
+                if customer.is_some() && wanted.value == Money::ZERO {
+                } else if customer.is_some_and(|it| it.amounts.len() + writes.steps.len() >= CURRENCIES_MAX) {
+                    writes.say(Severity::Reported, row, TOO_MANY);
+                } else {
+                    writes.replaced.push((row.number, Field::Balance, ().into()));
+                    let step = Step::new(row, id, Amount::Money(amount), 0);
+                    writes.steps.push_mut(Step { opens: true, ..step }).adjustment.currency = code;
                 }
                 continue;
             };
@@ -43,14 +42,14 @@ impl Planner<'_> {
                 continue;
             }
             // The customer may have spent the money of an earlier run.
-            let own = self.own_adjustment(&row.id, &adjustment_id(self.name, code.as_deref())).await?;
-            let found = match own.map(|own| own.currency_delta.unwrap_or(own.delta)) {
-                Some(opening) if opening == amount => continue,
+            let own = self.own_adjustment(&id)?;
+            let found = match own.map(|own| own.currency_delta.as_ref().unwrap_or(&own.delta)) {
+                Some(opening) if *opening == amount => continue,
                 _ if wanted.is_unedited() && !self.options.overwrite => {
-                    writes.keep_newer(row, "balance");
+                    writes.keep_unedited(row, Field::Balance, false);
                     continue;
                 }
-                Some(opening) => format!("got {} under this --id", escape(&opening)),
+                Some(opening) => format!("got {} under this --id", escape(opening)),
                 None => format!("exists with a balance of {}", escape(balance)),
             };
             let other_way = match customer.amounts.keys().next().filter(|_| code.is_none()) {
@@ -58,10 +57,8 @@ impl Planner<'_> {
                 None => String::new(),
             };
             let severity = if wanted.is_edited() { Severity::Wrong } else { Severity::Reported };
-            writes.messages.push(
-                row.message(severity, format!("{STAYS}{other_way}"))
-                    .with(format_args!("{found}, not {amount};")),
-            );
+            let message = row.message(severity, format!("{STAYS}{other_way}"));
+            writes.messages.push(message.with(format_args!("{found}, not {amount};")));
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 //!
 //! The cluster cannot search for a similar id, so all accounts are listed, once a file has an id or a location that is new.
 
+use crate::account::Account;
 use crate::client::{Client, PAGE_MAX};
 use crate::read::Table;
 use crate::spelling::{fold, lowercase};
@@ -35,15 +36,15 @@ impl Catalog {
         for rows in table.rows_by_id() {
             let rows = rows?;
             file_ids.push(spellings(&rows[0].id));
-            other_ids.extend(rows.iter().filter_map(|row| row.other_id.as_deref().map(hash)));
+            other_ids.extend(rows.iter().filter_map(|row| row.other_id.as_ref().map(|it| hash(&it.id))));
         }
         file_ids.sort_unstable();
-        catalog
-            .file_twins
-            .extend(file_ids.windows(2).filter(|pair| pair[0][0] == pair[1][0]).map(|pair| pair[0][0]));
-        let (mut lowercase_ids, mut cursor) = (Vec::new(), None);
+        let twins = file_ids.windows(2).filter(|pair| pair[0][0] == pair[1][0]);
+        catalog.file_twins.extend(twins.map(|pair| pair[0][0]));
+        let (list, mut lowercase_ids, mut cursor) =
+            (format!("/v1/{}s?", table.header().kind), Vec::new(), None);
         loop {
-            let page = client.list(table.header().kind, PAGE_MAX, cursor.as_deref()).await?;
+            let page = client.page::<Account>(&list, PAGE_MAX, cursor.as_deref()).await?;
             for account in page.data {
                 let spelt = spellings(&account.id);
                 lowercase_ids.push(spelt[1]);

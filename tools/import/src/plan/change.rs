@@ -1,19 +1,15 @@
 //! What is to be sent for one item or customer.
-//!
-//! A count or a balance is sent as an *adjustment*, which the cluster applies only once for each account and adjustment id.
-//! That id is the import's name (`--id`), so running the command again changes nothing. A hash of the file would not do: it
-//! would change when somebody corrects one row, and the rerun would then apply all other rows again.
 
 use crate::account::Account;
+use crate::options::Field;
 use crate::report::{Message, Severity, Text};
 use crate::row::Row;
-use kassa_contract::v1::check_id;
-use serde_json::{Map, Value};
-use xxhash_rust::xxh3::xxh3_128;
+use crate::summary::Outcome;
+use crate::write::{Adjustment, Amount, Settings};
+use serde_json::Value;
 
-/// Never change the reason: the cluster compares a repeated adjustment with the first, and would refuse a rerun.
-const REASON: &str = "import";
-pub const OTHER_COUNT: &str = "has had another count under this --id, which stays; to count it again, import only this row under a new --id";
+const WAITS: &str = "is not raised, since another count of the item is left out, and the units may be the same. \
+                     Independent warehouses wait too; settle that count, and import again";
 
 #[derive(Default)]
 pub struct Change {
@@ -27,81 +23,114 @@ pub struct Change {
 pub struct Writes {
     /// Whether any row is left to import.
     pub has_rows: bool,
-    /// The fields that the first write sets. `None` if the account exists, and keeps its settings.
-    pub settings: Option<Map<String, Value>>,
-    /// The first write is refused unless the item has this version. This is no part of an adjustment, which a rerun must
-    /// repeat exactly.
+    /// What the first write sets. `None` if the account exists, and keeps its settings.
+    pub settings: Option<Settings>,
+    /// The settings are refused unless the item has this version.
     pub if_version: Option<u64>,
     /// A write takes only one adjustment, so they are sent in this order.
-    pub adjustments: Vec<Adjustment>,
+    pub steps: Vec<Step>,
     /// The ids of the counts that an earlier run has set.
     pub counted_before: Vec<String>,
-    /// Each value that changes: its row, its field, and what the shop has now.
-    pub replaced: Vec<(u64, &'static str, Value)>,
+    /// A location keeps units that the file does not count there.
+    pub has_surplus: bool,
+    /// Each value that changes, except the counts: its row, its field, and what the shop has now.
+    pub replaced: Vec<(u64, Field, Value)>,
     /// Whether a value of an export is unedited, and differs from the shop's.
     pub has_outdated_values: bool,
     pub messages: Vec<Message>,
 }
 
-pub struct Adjustment {
+/// An adjustment, and what the plan expects of it.
+pub struct Step {
     pub row: u64,
-    pub id: String,
-    pub location: Option<String>,
-    /// The JSON of the adjustment.
-    pub body: Value,
-    /// Whether the adjustment changes the units or the money. If not, it only records that its row is done.
-    pub has_effect: bool,
+    pub adjustment: Adjustment,
+    /// By how much the units on hand change.
+    pub gain: i128,
+    /// Whether the step adds a location or opens a balance.
+    pub opens: bool,
+    /// The step is refused unless the item has this version. Only the first write can check that.
+    pub item_version: Option<u64>,
     /// What to report once the adjustment is made.
-    pub shortfall: Option<Message>,
+    pub report: Option<Message>,
 }
 
-impl Adjustment {
-    /// `scope` is the field and the name of the location or the currency. `amount` is the field `count` or `delta`.
-    pub fn new(
-        name: &str,
-        row: &Row,
-        scope: (&str, Option<String>),
-        amount: (&str, Value),
-        has_effect: bool,
-    ) -> Self {
-        let id = adjustment_id(name, scope.1.as_deref());
-        let fields = [("id", id.as_str().into()), ("reason", REASON.into()), amount];
-        let body = fields.into_iter().chain(scope.1.map(|it| (scope.0, it.into()))).collect();
-        Self { row: row.number, id, location: row.location.clone(), body, has_effect, shortfall: None }
+impl Step {
+    pub fn new(row: &Row, id: String, amount: Amount, gain: i128) -> Self {
+        let (reason, location) = ("import", row.location.clone());
+        let adjustment = Adjustment { id, reason, amount, location, currency: None, if_version: None };
+        Self { row: row.number, adjustment, gain, opens: false, item_version: None, report: None }
+    }
+
+    /// A step without effect only records that its row is done.
+    pub const fn has_effect(&self) -> bool {
+        self.gain != 0 || self.opens
+    }
+
+    pub fn report(&self, id: &str, text: impl Into<Text>) -> Message {
+        Message::reported_at(self.row, id, self.adjustment.location.as_deref(), text)
     }
 }
 
-/// An account needs another id for each location or currency, as in `opening@EUR`. Never change how the id is made, or a rerun
-/// would apply the row again.
-pub fn adjustment_id(name: &str, scope: Option<&str>) -> String {
-    let Some(scope) = scope else { return name.to_owned() };
-    let id = format!("{name}@{scope}");
-    if check_id(&id).is_ok() { id } else { format!("import@{:032x}", xxh3_128(id.as_bytes())) }
-}
-
 impl Writes {
-    pub fn set(&mut self, field: &str, value: impl Into<Value>) {
-        self.settings.get_or_insert_default().insert(field.to_owned(), value.into());
+    /// Gives the settings, in which the row replaces the shop's `current` value of a field.
+    pub fn replace(&mut self, row: &Row, field: Field, current: impl Into<Value>) -> &mut Settings {
+        self.replaced.push((row.number, field, current.into()));
+        self.settings.get_or_insert_default()
     }
 
     pub fn say(&mut self, severity: Severity, row: &Row, text: impl Into<Text>) {
         self.messages.push(row.message(severity, text));
     }
 
-    /// Notes that a value of an export is unedited, and that the shop's value stays.
-    pub fn keep_newer(&mut self, row: &Row, field: &str) {
-        self.has_outdated_values = true;
-        self.say(
-            Severity::Note,
-            row,
-            format!("has another {field} in the shop, which stays, since the cell is unedited"),
-        );
+    /// Leaves the shop's value alone, which differs from an export's unedited one. If the account has not changed since the
+    /// export, the cell must have been changed together with its copy.
+    pub fn keep_unedited(&mut self, row: &Row, field: Field, is_unchanged: bool) {
+        let column = if field == Field::Stock { "on_hand".to_owned() } else { field.to_string() };
+        let cause = format!("Replace All has also changed exported_{column}");
+        if is_unchanged {
+            let text = format!("keeps its {column}, since {cause}; export again, and edit only {column}");
+            self.say(Severity::Reported, row, text);
+        } else {
+            self.has_outdated_values = true;
+            let text = format!(
+                "has another {column} in the shop, which stays, since the cell is unedited, or {cause}"
+            );
+            self.say(Severity::Note, row, text);
+        }
+    }
+
+    /// Reports a count that is not sent.
+    pub fn leave_out(&mut self, message: Message, would_lower: bool) {
+        self.messages.push(message);
+        self.has_surplus |= would_lower;
+    }
+
+    /// With a surplus, leaves out the counts that raise, since the file may move the same units to their locations.
+    pub fn hold_back_gains(&mut self, sku: &str) {
+        let waiting = self.steps.extract_if(.., |step| self.has_surplus && step.gain > 0);
+        self.messages.extend(waiting.map(|step| step.report(sku, WAITS)));
     }
 }
 
 impl Change {
-    /// Whether the settings, or the units or the money, would change.
-    pub fn has_effect(&self) -> bool {
-        self.writes.settings.is_some() || self.writes.adjustments.iter().any(|it| it.has_effect)
+    /// The SKU, if the item exists and is to be put on sale.
+    pub fn put_on_sale(&self) -> Option<String> {
+        let is_put = self.writes.settings.as_ref().is_some_and(|it| it.for_sale == Some(true));
+        self.before.as_ref().filter(|_| is_put).map(|item| item.id.clone())
+    }
+
+    /// What comes of the change if the cluster stays as it is.
+    pub fn into_outcome(self) -> Outcome {
+        let (put_on_sale, writes) = (self.put_on_sale(), self.writes);
+        let is_changed = writes.settings.is_some() || writes.steps.iter().any(Step::has_effect);
+        let reports = writes.steps.into_iter().filter_map(|step| step.report);
+        Outcome {
+            is_imported: writes.has_rows,
+            is_new: self.before.is_none(),
+            is_changed,
+            put_on_sale,
+            counted_before: writes.counted_before.len() as u64,
+            messages: writes.messages.into_iter().chain(reports).collect(),
+        }
     }
 }

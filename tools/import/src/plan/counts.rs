@@ -1,121 +1,156 @@
-//! Plans an item's counts.
+//! Plans an item's counts, so that none undoes a sale, and the item gains no units because one of them is left out.
 //!
 //! A count in an export was true at the row's version. If the item has changed since, setting that count would undo the sales in
-//! between. So the write carries the version, and the item's shard checks it and sets the count in one step.
+//! between. So the write carries the version, and the item's shard checks it and sets the count in one step. A count in any
+//! other file is at least as old as the file, so it must not raise a location that has sold since.
 
-use super::change::{Adjustment, OTHER_COUNT, Writes, adjustment_id};
-use super::{Planner, Purpose};
-use crate::account::{Account, Units};
-use crate::report::Severity;
-use crate::row::{Row, Wanted};
+use super::change::{Step, Writes};
+use super::facts::Decided;
+use super::{Case, Purpose};
+use crate::account::Units;
+use crate::options::Field;
+use crate::report::{Severity, counted};
+use crate::row::{Origin, Row, Wanted};
+use crate::write::{Amount, adjustment_id};
+use kassa_contract::items::LOCATIONS_MAX;
 
-const OUTDATED: &str = "has changed since the export, so its count is left out; export again, or give --force-counts, \
-                        which undoes the sales since";
-const UNGUARDED: &str = "has no version in the export, so its count is left out; export again, or give --force-counts, \
-                         which undoes the sales since";
+pub const OTHER_COUNT: &str = "has had another count under this --id, which stays; to count it again, import only this row under a new --id";
+const OLD_EXPORT: &str = "its count is left out; give --counted-at with the time of the count, or export again. \
+                          --force-counts undoes the sales since";
+const SOLD: &str = "was sold or shipped after the file was written";
+const OLD_FILE: &str = "give --counted-at file, or --counted-at with the time of the count if that was earlier. \
+                        --force-counts undoes the sales since";
 
-impl Planner<'_> {
-    pub(super) async fn plan_counts(
-        &self,
-        rows: &[&Row],
-        item: Option<&Account>,
-        writes: &mut Writes,
-    ) -> anyhow::Result<()> {
-        let mut counts = Vec::from_iter(rows.iter().filter_map(|row| Some((*row, row.stock.as_ref()?))));
-        // The unnamed location comes first, because only the first write can check the item's version.
+impl Case<'_> {
+    pub(super) fn plan_counts(&self, rows: &[&Row], writes: &mut Writes) -> Decided<()> {
+        let mut counts = Vec::from_iter(rows.iter().filter_map(|row| Some((*row, row.count()?))));
         counts.sort_by_key(|(row, _)| &row.location);
         counts.dedup_by_key(|(row, _)| row.location.clone());
-        let mut added = Vec::new();
+        let raises_any =
+            counts.iter().any(|(row, count)| *count > self.units(row).unwrap_or_default().on_hand);
         for (row, count) in counts {
-            match item.and_then(|item| item.units_at(row.location.as_deref())) {
-                Some(units) => self.plan_recount(row, count, units, writes).await?,
-                None => {
-                    added.extend(row.location.clone());
-                    let field = if self.counted_at.is_some() { "delta" } else { "count" };
-                    self.adjust_stock(row, field, unpromised(row, count.value).into(), None, writes);
+            match (self.units(row), self.planner.counted_at) {
+                (None, _) => self.plan_first_count(row, count, writes),
+                (Some(units), _) if self.is_left_alone(row) => {
+                    self.check_unedited(row, count, units, writes)?
                 }
+                // No further outcome is a wrong row or a note, so the check can spare these requests.
+                (Some(_), _) if self.purpose == Purpose::Check => {}
+                (Some(units), Some(time)) => self.plan_past_count(row, count, time, units, writes)?,
+                (Some(units), None) => self.plan_recount(row, count, units, raises_any, writes)?,
             }
         }
-        if !added.is_empty() {
-            writes.set("locations", added);
+        let has_skipped_row = self.planner.table.has_wrong_row(&rows[0].id)
+            || writes.messages.iter().any(|it| it.severity == Severity::Wrong);
+        writes.has_surplus |= has_skipped_row && self.has_uncounted_units(rows);
+        writes.hold_back_gains(&rows[0].id);
+        // If a count that lowers is refused after all, those that raise are not yet sent, and their locations are not added.
+        writes.steps.sort_by_key(|step| (step.item_version.is_none(), step.opens, step.gain.signum()));
+        Ok(())
+    }
+
+    /// Plans the count of a new item or location.
+    fn plan_first_count(&self, row: &Row, count: u64, writes: &mut Writes) {
+        let added = writes.steps.iter().filter(|step| step.opens).count();
+        if self.account.is_some_and(|item| item.locations.len() + added >= LOCATIONS_MAX) {
+            let text = format!("is left out, since an item has at most {LOCATIONS_MAX} locations");
+            return writes.messages.push(row.report_count(text));
+        }
+        let (count, is_past) = (unpromised(row, count), self.planner.counted_at.is_some());
+        let amount = if is_past { Amount::Delta(count.into()) } else { Amount::Count(count) };
+        let step = Step::new(row, self.id_of_count(row), amount, count.into());
+        writes.steps.push(Step { opens: row.location.is_some(), ..step });
+    }
+
+    fn check_unedited(&self, row: &Row, count: u64, units: Units, writes: &mut Writes) -> Decided<()> {
+        if count == units.on_hand {
+        } else if self.earlier_count_matches(row, count)? == Some(true) {
+            writes.counted_before.push(self.id_of_count(row));
+        } else {
+            let is_unchanged = row.version == Some(units.version);
+            writes.keep_unedited(row, Field::Stock, is_unchanged);
+            writes.has_surplus |= is_unchanged && count < units.on_hand;
         }
         Ok(())
     }
 
-    /// Plans the count of a location that exists.
-    async fn plan_recount(
+    /// Plans the count of a location that exists. `raises_any` is about all of the item's counts.
+    fn plan_recount(
         &self,
         row: &Row,
-        count: &Wanted<u64>,
+        count: u64,
         units: Units,
+        raises_any: bool,
         writes: &mut Writes,
-    ) -> anyhow::Result<()> {
-        let is_forced = self.options.force_counts;
-        let (is_left_alone, has_version) =
-            (count.is_unedited() && !is_forced, row.version == Some(units.version));
-        if let Some(time) = self.counted_at.filter(|_| !is_left_alone) {
-            return self.plan_past_count(row, count.value, time, units, writes).await;
-        } else if is_left_alone
-            && has_version
-            && count.value == units.on_hand
-            && self.purpose.get() != Purpose::DryRun
-        {
+    ) -> Decided<()> {
+        let sold = self.planner.sales.at(&row.id, row.location.as_deref());
+        let gain = i128::from(count) - i128::from(units.on_hand);
+        // If more was sold than the file counts here, the sold units may be among those that it counts elsewhere.
+        let would_undo_sale = sold > 0 && (gain > 0 || (count < sold && raises_any));
+        let obstacle = self.obstacle(row, count, units, would_undo_sale);
+        // The cluster ignores a repeated count by itself, so a count that is sent without a report needs no lookup.
+        let asks = self.purpose == Purpose::Predict || obstacle.is_some() || sold > 0;
+        let obstacle = match if asks { self.earlier_count_matches(row, count)? } else { None } {
+            Some(true) => {
+                writes.counted_before.push(self.id_of_count(row));
+                return Ok(());
+            }
+            Some(false) => Some(OTHER_COUNT.to_owned()),
+            None => obstacle,
+        };
+        if let Some(text) = obstacle {
+            // The count lowers the units that are there now, or those that were there when the file was written.
+            let origin = row.stock.as_ref().map(|it| &it.origin);
+            let lowers_export = matches!(origin, Some(Origin::Edited(Some(exported))) if count < *exported);
+            writes.leave_out(row.report_count(text), gain < sold.into() || lowers_export);
             return Ok(());
         }
-        let is_exported = row.export.is_some() || row.version.is_some();
-        let (is_guarded, of_copy) = (is_exported && !is_forced, unpromised(row, count.value));
-        // The cluster ignores a repeated count by itself. Ask only if the count would not be sent, or not as it was sent before.
-        let may_differ = is_left_alone
-            || of_copy != count.value
-            || (is_exported && !has_version && (is_guarded || row.location.is_some()));
-        if may_differ || self.purpose.get() == Purpose::DryRun {
-            let id = adjustment_id(self.name, row.location.as_deref());
-            match self.own_adjustment(&row.id, &id).await? {
-                Some(own) if [count.value, of_copy].contains(&own.balance.parse()?) => {
-                    writes.counted_before.push(id);
-                    return Ok(());
-                }
-                Some(_) if !is_left_alone => {
-                    writes.say(Severity::Reported, row, OTHER_COUNT);
-                    return Ok(());
-                }
-                Some(_) | None => {}
-            }
+        let step = writes.steps.push_mut(Step::new(row, self.id_of_count(row), Amount::Count(count), gain));
+        if sold > 0 && gain < 0 {
+            step.report = Some(row.report_count(format!("{SOLD}, so its count may be too high; {OLD_FILE}")));
         }
-        if is_left_alone {
-            if count.value != units.on_hand {
-                writes.keep_newer(row, "on_hand");
-            }
-        } else if is_guarded && !has_version {
-            writes.say(Severity::Reported, row, if row.version.is_some() { OUTDATED } else { UNGUARDED });
-        } else {
-            // Without a later version, the units can be gone only because this is another cluster, which lacks the orders.
-            let is_copy = units.on_hand == 0 && Some(units.version) <= row.version;
-            let count = if is_copy { of_copy } else { count.value };
-            let adjustment = self.adjust_stock(row, "count", count.into(), Some(units), writes);
-            if is_guarded && row.location.is_some() {
-                adjustment.body["if_version"] = units.version.into();
-            } else if is_guarded {
-                writes.if_version = Some(units.version);
-            }
+        // After further sales, a count that lowers now would raise.
+        let version = (self.needs_version(row) || sold > 0).then_some(units.version);
+        match row.location {
+            Some(_) => step.adjustment.if_version = version,
+            None => step.item_version = version,
         }
         Ok(())
     }
 
-    /// Adds an adjustment whose `field` is `count` or `delta`. `units` is `None` for a new item or location.
-    pub(super) fn adjust_stock<'w>(
-        &self,
-        row: &Row,
-        field: &str,
-        number: i128,
-        units: Option<Units>,
-        writes: &'w mut Writes,
-    ) -> &'w mut Adjustment {
-        let on_hand = units.map(|units| units.on_hand);
-        let has_effect = number != if field == "count" { on_hand.unwrap_or_default().into() } else { 0 };
-        writes.replaced.extend(has_effect.then(|| (row.number, "stock", on_hand.into())));
-        let (scope, amount) = (("location", row.location.clone()), (field, serde_json::json!(number)));
-        writes.adjustments.push_mut(Adjustment::new(self.name, row, scope, amount, has_effect))
+    /// Why a count cannot be set.
+    fn obstacle(&self, row: &Row, count: u64, units: Units, would_undo_sale: bool) -> Option<String> {
+        let promised = units.held + units.committed;
+        if self.needs_version(row) && row.version != Some(units.version) {
+            let cause = if row.version.is_some() { "has changed since" } else { "has no version in" };
+            Some(format!("{cause} the export, so {OLD_EXPORT}"))
+        } else if count < promised {
+            let (units, fewer) = (counted(promised, "unit"), promised - count);
+            Some(format!(
+                "has {units} held or committed, so its lower count is left out; ship or cancel the {units} and count again, \
+                 or count {promised} there, and {fewer} fewer where they lie"
+            ))
+        } else {
+            would_undo_sale.then(|| format!("{SOLD}, so its count is left out; {OLD_FILE}"))
+        }
+    }
+
+    /// Whether an earlier run under this `--id` has set the same count. `None` if it has set none.
+    fn earlier_count_matches(&self, row: &Row, count: u64) -> Decided<Option<bool>> {
+        let own = self.own_adjustment(&self.id_of_count(row))?;
+        Ok(own.map(|own| [count, unpromised(row, count)].iter().any(|it| it.to_string() == own.balance)))
+    }
+
+    fn needs_version(&self, row: &Row) -> bool {
+        (row.export.is_some() || row.version.is_some()) && !self.options.force_counts
+    }
+
+    pub(super) fn is_left_alone(&self, row: &Row) -> bool {
+        row.stock.as_ref().is_some_and(Wanted::is_unedited) && !self.options.force_counts
+    }
+
+    pub(super) fn id_of_count(&self, row: &Row) -> String {
+        adjustment_id(self.planner.name, row.location.as_deref())
     }
 }
 

@@ -1,93 +1,121 @@
-//! Plans an item's prices, its name, and whether it is for sale.
+//! Plans an item's prices, its name, and whether it is for sale. A new item gets all values.
 
-use super::Planner;
+use super::Case;
 use super::change::Writes;
-use crate::account::Account;
-use crate::options::ForSale;
+use super::facts::{Decided, Question};
+use crate::currency::{self, TOO_MANY};
+use crate::options::{Field, ForSale};
 use crate::report::Severity;
 use crate::row::{Origin, Row, Wanted};
 use crate::spelling::one_line;
+use kassa_contract::currency::CURRENCIES_MAX;
 use kassa_contract::level::Level;
-use serde_json::{Value, json};
+use kassa_contract::money::Money;
 
-const OFF_SALE: &str = "is for sale in the file, but stays off sale, as after a recall; give --for-sale file if the file \
-                        is right, --for-sale keep to keep it so, or --for-sale all to sell drafts too";
+pub const BY_HAND: &str = "in the office or with PUT /v1/items/{sku}";
+pub const OVERWRITE: &str =
+    "--overwrite sets all of the file's prices, names and for_sale, which ends recalls";
 
-impl Planner<'_> {
-    /// `item` is `None` for a new item, which gets all values.
-    pub(super) fn plan_settings(&self, rows: &[&Row], item: Option<&Account>, writes: &mut Writes) {
-        let mut named_prices = None;
-        for row in rows {
-            let current = item.and_then(|item| item.amount_in(row.currency));
-            let is_current = |price: &_| current == Some(&ToString::to_string(price));
-            let Some(price) = &row.amount else { continue };
-            if current.is_none() || self.replaces(row, "price", price, is_current, writes) {
-                writes.replaced.push((row.number, "price", current.into()));
-                let price = price.value.to_string();
-                if let Some(currency) = row.currency {
-                    let before = || item.map(|item| item.amounts.clone()).unwrap_or_default();
-                    named_prices.get_or_insert_with(before).insert(currency.to_string(), price);
-                } else {
-                    writes.set("price", price);
-                }
-            }
-        }
-        if let Some(prices) = named_prices {
-            // The write replaces all prices in named currencies, so it must not undo a change of the others.
-            writes.if_version = item.map(|item| item.version);
-            writes.set("prices", json!(prices));
+impl Case<'_> {
+    pub(super) fn plan_settings(&self, rows: &[&Row], writes: &mut Writes) -> Decided<()> {
+        for (row, price) in rows.iter().filter_map(|row| Some((row, row.amount.as_ref()?))) {
+            self.plan_price(row, price, writes);
         }
         if let Some((row, name)) = rows.iter().find_map(|row| Some((row, row.name.as_ref()?))) {
-            self.plan_name(row, name, item, writes);
+            self.plan_name(row, name, writes);
         }
-        // An edit must not undo a change that comes after this plan. `for_sale` has no third value, so a recall need not wait
-        // for a pause in the sales.
+        // An edit must not undo a change that comes after this plan, nor a named price a change of the others, which it replaces
+        // too. `for_sale` has no third value, so a recall need not wait for a pause in the sales.
         let has_edit = |row: &&Row| {
             row.amount.as_ref().is_some_and(Wanted::is_edited)
                 || row.name.as_ref().is_some_and(Wanted::is_edited)
         };
-        if writes.settings.is_some() && !self.options.overwrite && rows.iter().any(has_edit) {
-            writes.if_version = item.map(|item| item.version);
+        let is_edited = !self.options.overwrite && rows.iter().any(has_edit);
+        if writes.settings.as_ref().is_some_and(|settings| is_edited || settings.prices.is_some()) {
+            writes.if_version = self.account.map(|item| item.version);
         }
-        if let Some((row, for_sale)) = rows.iter().find_map(|row| Some((row, row.for_sale.as_ref()?))) {
-            self.plan_for_sale(row, for_sale, item, writes);
+        let for_sale = rows.iter().find_map(|row| Some((row, row.for_sale.as_ref()?)));
+        for_sale.map_or(Ok(()), |(row, for_sale)| self.plan_for_sale(row, for_sale, writes))
+    }
+
+    fn plan_price(&self, row: &Row, price: &Wanted<Money>, writes: &mut Writes) {
+        let current = self.account.and_then(|item| item.amount_in(row.currency));
+        let is_current = |price: &Money| current == Some(&price.to_string());
+        let may_be_rounded = match &price.origin {
+            Origin::Edited(exported) => exported.as_ref().is_some_and(is_current),
+            Origin::Unedited => true,
+            Origin::Stated | Origin::Offered => false,
+        };
+        let is_rounded = may_be_rounded && current.is_some_and(|it| currency::is_rounded(price.value, it));
+        if is_rounded && !self.options.overwrite {
+            let text = format!(
+                "keeps its price, which a spreadsheet may only have rounded; restore its decimals, or set it {BY_HAND}. {OVERWRITE}"
+            );
+            return writes.say(Severity::Reported, row, text);
+        }
+        // A price that an export has, and the item lacks, was removed on purpose.
+        let fills_gap = current.is_none() && (self.account.is_none() || !price.is_unedited());
+        if !fills_gap && !self.replaces(row, Field::Price, price, is_current, writes) {
+            return;
+        }
+        let Some(currency) = row.currency else {
+            return writes.replace(row, Field::Price, current).price = Some(price.value.to_string());
+        };
+        let planned = writes.settings.as_ref().and_then(|settings| settings.prices.as_ref());
+        let mut prices = planned.or(self.account.map(|item| &item.amounts)).cloned().unwrap_or_default();
+        prices.insert(currency.to_string(), price.value.to_string());
+        if prices.len() > CURRENCIES_MAX {
+            writes.say(Severity::Reported, row, TOO_MANY);
+        } else {
+            writes.replace(row, Field::Price, current).prices = Some(prices);
         }
     }
 
-    fn plan_name(&self, row: &Row, name: &Wanted<String>, item: Option<&Account>, writes: &mut Writes) {
-        let current = item.and_then(|item| item.name.as_deref());
+    fn plan_name(&self, row: &Row, name: &Wanted<String>, writes: &mut Writes) {
+        let current = self.account.and_then(|item| item.name.as_deref());
         let is_current =
             |name: &String| current == Some(name) || one_line(name) == one_line(current.unwrap_or_default());
-        let fills_gap = current.is_none() && (name.origin == Origin::Offered || is_copy(row, item));
+        let fills_gap = current.is_none() && (name.origin == Origin::Offered || self.account.is_none());
         if is_current(&name.value) {
-        } else if self.level < Level::CORRECTIONS {
+        } else if self.planner.level < Level::CORRECTIONS {
             writes.say(Severity::Note, row, "gets no name, which needs cluster level 4; run `kassa upgrade`");
-        } else if fills_gap || self.replaces(row, "name", name, is_current, writes) {
-            writes.replaced.push((row.number, "name", current.into()));
-            writes.set("name", name.value.clone());
+        } else if fills_gap || self.replaces(row, Field::Name, name, is_current, writes) {
+            writes.replace(row, Field::Name, current).name = Some(name.value.clone());
         } else if name.origin == Origin::Offered {
-            writes.say(
-                Severity::Note,
-                row,
-                "keeps its other name, unless --column name=NAME names the column",
-            );
+            let text = "keeps its other name, unless --column name=NAME names the column";
+            writes.say(Severity::Note, row, text);
         }
     }
 
-    fn plan_for_sale(&self, row: &Row, wanted: &Wanted<bool>, item: Option<&Account>, writes: &mut Writes) {
-        let current = item.is_none_or(|item| item.for_sale == Some(true));
-        let stays_off_sale = self.options.for_sale == Some(ForSale::Keep) && !wanted.is_edited();
+    fn plan_for_sale(&self, row: &Row, wanted: &Wanted<bool>, writes: &mut Writes) -> Decided<()> {
+        let current = self.account.is_none_or(|item| item.for_sale == Some(true));
         if wanted.value == current {
-        } else if wanted.value && stays_off_sale {
-            writes.say(Severity::Note, row, "stays off sale");
-        } else if (!wanted.value && is_copy(row, item))
-            || self.replaces(row, "for_sale", wanted, |it| *it == current, writes)
-        {
-            writes.replaced.push((row.number, "for_sale", Value::Bool(current)));
-            writes.set("for_sale", wanted.value);
-        } else if wanted.origin == Origin::Offered {
-            writes.say(Severity::Reported, row, OFF_SALE);
+            return Ok(());
         }
+        let (flag, is_offered) = (self.options.for_sale, wanted.origin == Origin::Offered);
+        let is_first_sale =
+            is_offered && row.is_published && self.facts.was_never_on_sale.ok_or(Question::WasNeverOnSale)?;
+        if !is_first_sale && wanted.value && flag == Some(ForSale::Keep) && !wanted.is_edited() {
+            writes.say(Severity::Note, row, format!("stays off sale, until you put it back {BY_HAND}"));
+        } else if is_first_sale
+            || self.account.is_none()
+            || self.replaces(row, Field::ForSale, wanted, |it| *it == current, writes)
+        {
+            writes.replace(row, Field::ForSale, current).for_sale = Some(wanted.value);
+        } else if is_offered {
+            // In the place of `--for-sale all`, either value would take the drafts off sale.
+            let other_ways = if flag == Some(ForSale::All) {
+                "or else delete the row"
+            } else {
+                "or else give --for-sale keep. --for-sale file ends all recalls of the file's items"
+            };
+            let text = format!(
+                "is for sale in the file, but stays off sale, as after a recall; if that is over, put it on sale {BY_HAND}, \
+                 {other_ways}"
+            );
+            writes.say(Severity::Reported, row, text);
+        }
+        Ok(())
     }
 
     /// Whether the wanted value replaces the shop's, which `is_current` recognizes. An export's edit does so only while the shop
@@ -95,7 +123,7 @@ impl Planner<'_> {
     fn replaces<T>(
         &self,
         row: &Row,
-        field: &str,
+        field: Field,
         wanted: &Wanted<T>,
         is_current: impl Fn(&T) -> bool,
         writes: &mut Writes,
@@ -106,20 +134,19 @@ impl Planner<'_> {
             Origin::Stated => return true,
             Origin::Edited(Some(exported)) if is_current(exported) => return true,
             Origin::Edited(_) => {
-                let text = format!(
-                    "keeps a {field} that was changed after the export; export again, or give --overwrite"
-                );
+                let text =
+                    format!("keeps a {field} that was changed after the export; export again. {OVERWRITE}");
                 writes.say(Severity::Reported, row, text);
             }
-            Origin::Unedited => writes.keep_newer(row, field),
+            Origin::Unedited => {
+                // Only a row of the table `items` has the item's version, and its price is in the unnamed currency.
+                let is_of_item = row.location.is_none() && (field != Field::Price || row.currency.is_none());
+                let is_unchanged =
+                    is_of_item && self.account.is_some_and(|it| row.version == Some(it.version));
+                writes.keep_unedited(row, field, is_unchanged);
+            }
             Origin::Offered => {}
         }
         false
     }
-}
-
-/// Whether a value that differs from an export's is so because the item is a copy in another cluster. In the export's own
-/// cluster, a change would have raised the version.
-fn is_copy(row: &Row, item: Option<&Account>) -> bool {
-    item.is_none_or(|item| row.location.is_none() && Some(item.version) <= row.version)
 }

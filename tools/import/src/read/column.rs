@@ -41,11 +41,10 @@ impl Column {
         match self.text(record).to_lowercase().as_str() {
             "1" | "true" | "yes" | "wahr" | "vrai" | "verdadero" | "vero" => Some(true),
             "0" | "false" | "no" | "falsch" | "faux" | "falso" => Some(false),
-            other => Money::parse(&other.replace(',', "."))
-                .ok()?
-                .to_whole()
-                .filter(|it| *it <= 1)
-                .map(|it| it == 1),
+            other => {
+                let number = Money::parse(&other.replace(',', ".")).ok()?.to_whole()?;
+                (number <= 1).then_some(number == 1)
+            }
         }
     }
 

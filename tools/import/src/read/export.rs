@@ -7,8 +7,10 @@ use super::header::{Header, is_exported};
 use super::layout::Format;
 use super::records::Record;
 use super::values::ValueReader;
+use crate::options::{Field, Options};
 use crate::report::Message;
 use crate::row::{Exported, Kind, Origin, Row, Wanted};
+use clap::ValueEnum;
 use kassa_client::csv;
 
 pub struct ExportColumns {
@@ -26,14 +28,17 @@ pub struct ExportColumns {
 }
 
 impl ExportColumns {
-    pub fn find(header: &Header) -> Self {
+    pub fn find(header: &Header, options: &Options) -> Self {
         let is_export = header.format == Format::Kassa;
         let find = |name: &str| header.column(&[name]).filter(|_| is_export && header.kind == Kind::Items);
         let counts_on_hand = header.stock.as_ref().is_some_and(|column| column.is_called("on_hand"));
         let copy = |it: &Column| (is_export && is_exported(&key(&it.name))).then(|| header.copy_of(it))?;
         let copies = Vec::from_iter(header.columns.iter().map(copy));
-        let is_read_only =
-            |it: &&Column| copies[it.index].is_some() && !header.reads(it) && !it.is_called("on_hand");
+        let is_ignored =
+            |it: &Column| Field::from_str(&it.name, true).is_ok_and(|field| options.ignores(field));
+        let is_read_only = |it: &&Column| {
+            copies[it.index].is_some() && !header.reads(it) && !it.is_called("on_hand") && !is_ignored(it)
+        };
         Self {
             is_export,
             id_check: header.id_check.clone(),
@@ -87,7 +92,7 @@ impl ExportColumns {
         if let Some(column) = filled(&self.version, record).filter(|_| is_own_version) {
             row.version = count(column);
             if row.version.is_none() && row.stock.is_some() && !values.options.force_counts {
-                let why = "is not a version; correct it, or give --force-counts if the column is not that of an export";
+                let why = "is not a version; correct it, or rename the column if it is not that of an export";
                 return Err(column.wrong(record, why));
             }
         }

@@ -5,7 +5,7 @@
 
 use super::id::IdReader;
 use super::survey::hash_id;
-use crate::report::{Message, Severity, Text};
+use crate::report::{Message, Severity, wrong_rows};
 use crate::row::{Kind, Origin, Row};
 use kassa_contract::currency::CURRENCIES_MAX;
 use kassa_contract::items::LOCATIONS_MAX;
@@ -16,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 pub struct Group {
     pub rows: Vec<Row>,
     pub messages: Vec<Message>,
+    /// The hash of the id, if one of its rows is wrong.
+    pub wrong_id: Option<u128>,
 }
 
 /// Keeps the rows of an id until its last record is read.
@@ -61,19 +63,17 @@ impl Group {
             self.check_repeats(ids);
             self.check_agreement();
         }
-        let wrong = BTreeSet::from_iter(
-            self.messages.iter().filter(|it| it.severity == Severity::Wrong).map(|it| it.row),
-        );
+        let wrong = wrong_rows(&self.messages);
+        if let Some(row) = self.rows.iter().find(|row| wrong.contains(&row.number)) {
+            self.wrong_id = Some(hash_id(&row.id));
+        }
         self.messages.retain(|it| it.severity == Severity::Wrong || !wrong.contains(&it.row));
         self.rows.retain(|row| {
             let is_blank = ids.header.kind == Kind::Items
                 && (&row.amount, &row.stock, &row.name, &row.for_sale) == (&None, &None, &None, &None);
             if is_blank && !wrong.contains(&row.number) {
-                self.messages.push(Message::new(
-                    Severity::Note,
-                    row.number,
-                    "skipped, with nothing to import",
-                ));
+                let text = "skipped, with nothing to import";
+                self.messages.push(Message::new(Severity::Note, row.number, text));
             }
             !is_blank && !wrong.contains(&row.number)
         });
@@ -97,7 +97,7 @@ impl Group {
 
     fn check_repeats(&mut self, ids: IdReader) {
         for (row, other) in conflicts(&self.rows, |row| Some(((row.currency, &row.location), row.number))) {
-            let message = row.message(Severity::Wrong, format!("{}keep one of the rows", ids.other_source()));
+            let message = row.message(Severity::Wrong, ids.advice_on_repeat());
             self.messages.push(message.with(format_args!("is also in row {other};")));
         }
     }
@@ -113,9 +113,7 @@ impl Group {
             ("for_sale", conflicts(rows, |row| Some(((), row.for_sale.as_ref()?.value)))),
             ("name", if has_two_offers { Vec::new() } else { names }),
         ];
-        let repeated = BTreeSet::from_iter(
-            self.messages.iter().filter(|it| it.severity == Severity::Wrong).map(|it| it.row),
-        );
+        let repeated = wrong_rows(&self.messages);
         for (what, conflicts) in disagreements {
             for (row, other) in conflicts.into_iter().filter(|(row, _)| !repeated.contains(&row.number)) {
                 let message =
@@ -131,8 +129,7 @@ impl Group {
             [(currencies, CURRENCIES_MAX, "currencies"), (locations, LOCATIONS_MAX, "locations")]
         {
             if count > max {
-                let text =
-                    Text::from(format!("has more than {max} {what}, which is the most that kassa keeps"));
+                let text = format!("has more than {max} {what}, which is the most that kassa keeps");
                 self.messages.extend(rows.iter().map(|row| row.message(Severity::Wrong, text.clone())));
             }
         }

@@ -1,9 +1,11 @@
-//! Makes ids such as `mug:Blue:XL` from Shopify's handle and a variant's option values.
+//! Makes ids such as `mug:Blue:XL` from Shopify's handle and a variant's option values, or `id:13` from WooCommerce's product
+//! number, by which its exports also name a parent without a SKU.
 //!
 //! Never change how an id is made, or the next import of the same file would create its items again.
 
 use super::column::Column;
 use super::header::Header;
+use super::layout::Format;
 use super::records::Record;
 use crate::spelling;
 use kassa_contract::request::ID_BYTES_MAX;
@@ -52,7 +54,8 @@ impl Handles {
 
     /// If the id is too long, its end is replaced by a hash of the whole id.
     pub fn make_id(&self, header: &Header, record: &Record) -> String {
-        let handle = tidy(header, record, &self.column);
+        let prefix = if header.format == Format::WooCommerce { "id:" } else { "" };
+        let handle = prefix.to_owned() + &tidy(header, record, &self.column);
         let id = std::iter::once(handle).chain(self.options(header, record)).collect::<Vec<_>>().join(":");
         if id.len() <= ID_BYTES_MAX {
             return id;

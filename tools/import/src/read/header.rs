@@ -11,8 +11,8 @@ use kassa_client::csv;
 
 /// How many of a file's column names a message lists.
 const NAMES_SHOWN_MAX: usize = 12;
-/// Advice for a WooCommerce export that lacks SKUs.
-pub const PRODUCT_NUMBERS: &str = "take the products' numbers as ids with --column sku=ID";
+const NO_HANDLES: &str =
+    r#"--ids-from-handles needs items with a column "Handle" or "URL handle", or WooCommerce's "ID""#;
 
 #[derive(Debug)]
 pub struct Header {
@@ -23,7 +23,7 @@ pub struct Header {
     pub kind: Kind,
     /// The column of ids. If `--ids-from-handles` makes all ids, this is the same column as `handle`.
     pub id: Column,
-    /// Shopify's name of a product in URLs, which all its variants share.
+    /// Shopify's name of a product in URLs, which all its variants share, or WooCommerce's product number.
     pub handle: Option<Column>,
     /// The column of the items' prices or the customers' balances.
     pub amount: Option<Column>,
@@ -56,20 +56,15 @@ impl Header {
 
     /// The column in which an export keeps the values that `column` had.
     pub fn copy_of(&self, column: &Column) -> Option<Column> {
-        self.columns
-            .iter()
-            .find(|it| csv::original_of(&it.name).is_some_and(|name| column.is_called(name)))
-            .cloned()
+        let matches = |it: &&Column| csv::original_of(&it.name).is_some_and(|name| column.is_called(name));
+        self.columns.iter().find(matches).cloned()
     }
 
     /// Whether a field is read from the column.
     pub fn reads(&self, column: &Column) -> bool {
         let Self { id, amount, currency, stock, location, name, for_sale, .. } = self;
-        column == id
-            || [amount, currency, stock, location, name, for_sale]
-                .into_iter()
-                .flatten()
-                .any(|it| it == column)
+        let further = [amount, currency, stock, location, name, for_sale];
+        column == id || further.into_iter().flatten().any(|it| it == column)
     }
 
     pub const fn is_of_shop(&self) -> bool {
@@ -107,13 +102,16 @@ impl Chooser<'_> {
         let (layout, options) = (self.candidate.layout, self.options);
         self.check_kind()?;
         let is_items = layout.kind == Kind::Items;
-        let handle = self.find(&["Handle", "URL handle"]).filter(|_| is_items);
+        let handles: &[_] =
+            if layout.format == Format::WooCommerce { &["ID"] } else { &["Handle", "URL handle"] };
+        let handle = self.find(handles).filter(|_| is_items);
         let id = self.id(handle.as_ref())?;
         let mut values = layout.wanted(options).skip(1).map(|(field, name)| self.column(field, name));
         let (amount, stock) = (values.next().unwrap_or(Ok(None))?, values.next().unwrap_or(Ok(None))?);
         let chosen_stock = stock.as_ref().filter(|_| options.column(Field::Stock).is_some());
         let inventory = Inventory::find(&self.columns, chosen_stock)
-            .filter(|_| is_items && amount.is_none() && layout.format == Format::Plain);
+            .filter(|_| is_items && amount.is_none() && layout.format == Format::Plain)
+            .filter(|_| !options.ignores(Field::Stock));
         // In a user's own table, "ID check" may mean something else.
         let id_check = self.columns.iter().find(|it| it.name.eq_ignore_ascii_case(csv::ID_CHECK)).cloned();
         let format = if inventory.is_some() {
@@ -134,7 +132,7 @@ impl Chooser<'_> {
                 Some(name) => self.column(Field::Name, name)?,
                 None => self
                     .find(&[if format == Format::Shopify { "Title" } else { "name" }])
-                    .filter(|_| is_items),
+                    .filter(|_| is_items && !options.ignores(Field::Name)),
             },
             id_check: id_check.or_else(|| self.find(&[csv::ID_CHECK]).filter(|_| format == Format::Kassa)),
             is_untouched_export: layout.format == Format::Kassa
@@ -170,17 +168,12 @@ impl Chooser<'_> {
 
     fn id(&self, handle: Option<&Column>) -> Result<Column, String> {
         let (field, name) = self.candidate.layout.wanted(self.options).next().expect("a layout has an id");
-        let has_numbers = self.candidate.layout.format == Format::WooCommerce && self.find(&["ID"]).is_some();
+        let by_handles = "export it too, or give --ids-from-handles all if no product has a SKU, or ";
         match (self.options.ids_from_handles, handle, self.column(field, name)?) {
-            (Some(_), None, _) => {
-                Err("--ids-from-handles needs items with a column \"Handle\" or \"URL handle\"".into())
-            }
+            (Some(_), None, _) => Err(NO_HANDLES.into()),
             (Some(HandleIds::All), Some(handle), _) | (Some(_), Some(handle), None) => Ok(handle.clone()),
             (_, _, Some(id)) => Ok(id),
-            (None, Some(_), None) => Err(self.missing(field, name, "give --ids-from-handles all, or ")),
-            (None, None, None) if has_numbers => {
-                Err(self.missing(field, name, &format!("{PRODUCT_NUMBERS}, or ")))
-            }
+            (None, Some(_), None) => Err(self.missing(field, name, by_handles)),
             (None, None, None) => Err(self.missing(field, name, "")),
         }
     }
@@ -191,11 +184,13 @@ impl Chooser<'_> {
             return Ok(());
         }
         let price = self.candidate.layout.names[1];
-        let mut fields =
-            [(Field::Stock, &header.stock), (Field::ForSale, &header.for_sale), (Field::Name, &header.name)]
-                .into_iter()
-                .filter_map(|(field, column)| Some((field, column.as_ref()?)));
-        let Some((field, column)) = fields.next() else { return Err(self.missing(Field::Price, price, "")) };
+        let Header { stock, for_sale, name, .. } = header;
+        let fields = [(Field::Stock, stock), (Field::ForSale, for_sale), (Field::Name, name)];
+        let first = fields.into_iter().find_map(|(field, column)| Some((field, column.as_ref()?)));
+        if self.options.ignores(Field::Price) {
+            return first.map(drop).ok_or("without its prices, the file has nothing to import".into());
+        }
+        let Some((field, column)) = first else { return Err(self.missing(Field::Price, price, "")) };
         let is_price =
             |key: &String| key.contains("price") && (header.format != Format::Kassa || !is_exported(key));
         // With a column such as "unit price", the user probably wants prices too. So does one whose only known column beside
@@ -218,13 +213,14 @@ impl Chooser<'_> {
     /// The column of a field that is in no layout.
     fn further_column(&self, field: Field, is_of_use: bool) -> Result<Option<Column>, String> {
         let name = self.options.column(field).map_or(field.to_string(), str::to_owned);
-        if is_of_use && !self.options.ignores(field) { self.column(field, &name) } else { Ok(None) }
+        if is_of_use { self.column(field, &name) } else { Ok(None) }
     }
 
     /// Finds the column called `name`. Fails if there are several, or if there is none although `--column` named it.
     fn column(&self, field: Field, name: &str) -> Result<Option<Column>, String> {
         let mut found = self.columns.iter().filter(|column| key(&column.name) == key(name));
         match (found.next(), found.next()) {
+            _ if self.options.ignores(field) => Ok(None),
             (None, _) if self.options.column(field).is_some() => Err(self.missing(field, name, "")),
             (column, None) => Ok(column.cloned()),
             (_, Some(_)) => {

@@ -1,12 +1,12 @@
 //! Reads the ids of accounts and locations, and refuses those that look damaged.
 
-use super::column::{INVALID, INVALID_BYTES, filled};
+use super::column::{Column, INVALID, INVALID_BYTES, filled};
 use super::handles::{Handles, tidy};
-use super::header::{Header, PRODUCT_NUMBERS};
-use super::layout::Format;
+use super::header::Header;
 use super::records::{Record, trim};
 use crate::options::{HandleIds, Options};
 use crate::report::{Message, Severity, quote};
+use crate::row::OtherId;
 use crate::spelling;
 use kassa_client::csv;
 use kassa_contract::v1::check_id;
@@ -20,6 +20,8 @@ pub struct IdReader<'a> {
     pub options: &'a Options,
     /// `None` without `--ids-from-handles`.
     pub handles: Option<&'a Handles>,
+    /// The SKUs of Shopify or WooCommerce, if a flag takes the ids from another column.
+    pub unused_skus: Option<&'a Column>,
 }
 
 impl IdReader<'_> {
@@ -33,18 +35,30 @@ impl IdReader<'_> {
         let is_verbatim = self.options.verbatim_ids || header.is_untouched_export;
         let id = self.text(record.cell(column.index), is_verbatim);
         if id.is_empty() {
-            let text = format!("the {} has no id; {}fill it in", header.kind, self.other_source());
+            let other_way = if self.has_handles() { "give --ids-from-handles missing, or " } else { "" };
+            let text = format!("the {} has no id; {other_way}fill it in", header.kind);
             return Err(column.message(Severity::Wrong, record, text));
         }
         self.check(&id, is_verbatim).map(|()| id).map_err(|why| column.wrong(record, why))
     }
 
-    /// A variant with a SKU has two possible ids: the SKU, and the id from its handle. Returns the one that this file does not
-    /// use, but that an earlier file may have used.
-    pub fn other_id(&self, record: &Record) -> Option<String> {
+    /// A product with a SKU has two possible ids: the SKU, and the id from its handle or from another column. Returns the one
+    /// that this file does not use, but that an earlier file may have used.
+    pub fn other_id(&self, record: &Record) -> Option<OtherId> {
+        if let Some(column) = self.unused_skus.filter(|column| column.is_filled(record)) {
+            let advice = "take the SKUs as ids again, with --ids-from-handles missing in the place of the flag that names other ids";
+            return Some(OtherId { id: tidy(self.header, record, column), advice });
+        }
         let handles = self.handles.filter(|_| self.has_own_id(record))?;
         let sku = tidy(self.header, record, &self.header.id);
-        Some(if handles.repeated_skus.contains(&sku) { sku } else { handles.make_id(self.header, record) })
+        Some(if handles.repeated_skus.contains(&sku) {
+            let advice = "give the duplicate a SKU of its own, or give --ids-from-handles missing, which skips a draft \
+                          with the SKU of a published product";
+            OtherId { id: sku, advice }
+        } else {
+            let advice = "make that id the SKU of this product alone";
+            OtherId { id: handles.make_id(self.header, record), advice }
+        })
     }
 
     /// Whether the row has an id in the column of ids, and that column is not the handle.
@@ -74,18 +88,17 @@ impl IdReader<'_> {
         }
     }
 
-    /// The beginning of the advice on a missing or repeated SKU, which Shopify and WooCommerce allow. Empty for other files,
-    /// and if the user has followed the advice already.
-    pub fn other_source(&self) -> String {
-        let Header { format, handle, id, .. } = self.header;
-        let may_make_more = matches!(self.options.ids_from_handles, None | Some(HandleIds::Missing));
-        if *format == Format::Shopify && handle.is_some() && may_make_more {
-            "make ids from handle and options with --ids-from-handles missing-or-repeated, or ".to_owned()
-        } else if *format == Format::WooCommerce && self.header.column(&["ID"]).is_some_and(|it| it != *id) {
-            format!("{PRODUCT_NUMBERS}, or ")
+    /// Shopify allows a repeated SKU, and makes one whenever a product is duplicated.
+    pub fn advice_on_repeat(&self) -> &'static str {
+        if self.has_handles() && matches!(self.options.ids_from_handles, None | Some(HandleIds::Missing)) {
+            "give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if they were never imported"
         } else {
-            String::new()
+            "keep one of the rows"
         }
+    }
+
+    fn has_handles(&self) -> bool {
+        self.header.is_of_shop() && self.header.handle.as_ref().is_some_and(|it| *it != self.header.id)
     }
 
     fn needs_handle(&self, handles: &Handles, record: &Record) -> bool {

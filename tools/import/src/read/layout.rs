@@ -50,14 +50,10 @@ pub static LAYOUTS: [Layout; 11] = {
         Layout { format, kind, marks, names }
     }
     const ON_HAND: Names = &["sku", "price", "on_hand"];
+    const EXPORT: Names = &["sku", "price", "available", "reserved", "held", "on_hand", "version"];
     const VARIANTS: Names = &["Variant SKU", "Variant Price", "Variant Inventory Qty"];
     [
-        layout(
-            Kassa,
-            Items,
-            &["sku", "price", "available", "reserved", "held", "on_hand", "version"],
-            ON_HAND,
-        ),
+        layout(Kassa, Items, EXPORT, ON_HAND),
         layout(Kassa, Customers, &["customer", "balance", "version"], &["customer", "balance"]),
         layout(Kassa, Items, &["sku", "on_hand", "version", "id_check"], ON_HAND),
         layout(Shopify, Items, &["Variant SKU"], VARIANTS),

@@ -43,10 +43,11 @@ use crate::options::{Field, Options};
 use crate::report::{FileError, Report, counted, list, quote};
 use crate::row::{Kind, Row};
 use groups::{Group, Waiting};
+use jiff::Timestamp;
 use kassa_contract::items::LOCATIONS_MAX;
 use rows::RowReader;
-use std::collections::BTreeMap;
-use survey::Survey;
+use std::collections::{BTreeMap, HashSet};
+use survey::{Survey, hash_id};
 
 /// A file whose rows are checked.
 pub struct Table<'a> {
@@ -60,6 +61,10 @@ pub struct Table<'a> {
     pub locations: BTreeMap<String, u64>,
     /// Whether a row has a value that is not as `kassa export` wrote it.
     pub has_edits: bool,
+    /// Whether an id or a location has a slash.
+    pub has_slash: bool,
+    /// The hashes of the ids that have a wrong row.
+    wrong_ids: HashSet<u128>,
 }
 
 impl<'a> Table<'a> {
@@ -70,10 +75,13 @@ impl<'a> Table<'a> {
     pub fn read(source: Source, options: &'a Options) -> Result<Self, FileError> {
         let survey = Survey::new(&source, Header::find(&source, options)?, options)?;
         check_flags(&survey).map_err(|why| FileError::in_row(survey.header.row, why))?;
-        let (mut report, mut accounts, mut locations, mut has_edits) =
-            (Report::default(), 0, BTreeMap::new(), false);
+        let (mut report, mut locations, mut wrong_ids) = (Report::default(), BTreeMap::new(), HashSet::new());
+        let (mut accounts, mut has_edits, mut has_slash) = (0, false, false);
         for group in groups(&source, &survey) {
-            let Group { rows, messages } = group?;
+            let Group { rows, messages, wrong_id } = group?;
+            wrong_ids.extend(wrong_id);
+            has_slash |=
+                rows.iter().flat_map(|row| row.location.iter().chain([&row.id])).any(|id| id.contains('/'));
             report.extend(messages);
             accounts += u64::from(!rows.is_empty());
             has_edits = has_edits || !rows.iter().all(Row::has_only_unedited_values);
@@ -81,13 +89,23 @@ impl<'a> Table<'a> {
                 *locations.entry(location).or_default() += 1;
             }
         }
-        Ok(Self { source, survey, report, accounts, locations, has_edits })
+        Ok(Self { source, survey, report, accounts, locations, has_edits, has_slash, wrong_ids })
     }
 
     /// Reads the file again, and yields the right rows of each item or customer.
     pub fn rows_by_id(&self) -> impl Iterator<Item = Result<Vec<Row>, FileError>> {
         let rows = groups(&self.source, &self.survey).map(|group| Ok(group?.rows));
         rows.filter(|rows| !rows.as_ref().is_ok_and(Vec::is_empty))
+    }
+
+    /// When the file was written, if it has counts that neither a version nor `--force-counts` vouches for.
+    pub(crate) fn time_of_plain_counts(&self) -> Option<Timestamp> {
+        let is_plain = self.header().format != Format::Kassa && !self.options().force_counts;
+        self.source.written_at().filter(|_| is_plain && self.header().has_counts())
+    }
+
+    pub(crate) fn has_wrong_row(&self, id: &str) -> bool {
+        self.wrong_ids.contains(&hash_id(id))
     }
 
     pub(crate) const fn header(&self) -> &Header {
@@ -101,22 +119,21 @@ impl<'a> Table<'a> {
     /// Says which column each field is read from, so that the user notices a column that was missed, or a mistyped location.
     pub(crate) fn describe(&self) -> Vec<String> {
         let header = self.header();
-        let (id, amount) = if header.kind == Kind::Items {
-            (Field::Sku, Field::Price)
-        } else {
-            (Field::Customer, Field::Balance)
-        };
+        let is_items = header.kind == Kind::Items;
+        let (id, amount) =
+            if is_items { (Field::Sku, Field::Price) } else { (Field::Customer, Field::Balance) };
         let from = |field: Field, column: &column::Column| format!("{field} from {}", quote(&column.name));
         let or_none =
             |field, column: &Option<_>| column.as_ref().map_or(format!("no {field}"), |it| from(field, it));
         let mut fields = vec![from(id, &header.id), or_none(amount, &header.amount)];
+        let stock = header.stock.clone().or(self.survey.shop.in_stock.clone());
         fields.extend(match &header.inventory {
-            Some(Inventory::States(states)) => Some(format!(
-                "stock from {}",
-                Vec::from_iter(states.counts().map(|it| quote(&it.name))).join(" or else ")
-            )),
+            Some(Inventory::States(states)) => {
+                let names = Vec::from_iter(states.counts().map(|it| quote(&it.name)));
+                Some(format!("stock from {}", names.join(" or else ")))
+            }
             Some(Inventory::Locations(_)) => Some("stock from a column for each location".to_owned()),
-            None => (header.kind == Kind::Items).then(|| or_none(Field::Stock, &header.stock)),
+            None => is_items.then(|| or_none(Field::Stock, &stock)),
         });
         let further = [
             (Field::Currency, &header.currency),
@@ -125,27 +142,22 @@ impl<'a> Table<'a> {
             (Field::ForSale, &header.for_sale),
         ];
         fields.extend(further.into_iter().filter_map(|(field, column)| Some(from(field, column.as_ref()?))));
-        fields.extend(
-            self.options().named_currency().filter(|_| header.amount.is_some()).map(|it| format!("in {it}")),
-        );
-        let origin = if header.format == Format::Plain {
-            String::new()
-        } else {
-            format!(" of a {} export", header.format)
-        };
-        let mut lines = vec![format!("reading {}s{origin}: {}", header.kind, fields.join(", "))];
+        let currency = self.options().named_currency().filter(|_| header.amount.is_some());
+        fields.extend(currency.map(|it| format!("in {it}")));
+        let Header { format, kind, .. } = header;
+        let origin = if *format == Format::Plain { String::new() } else { format!(" of a {format} export") };
+        let mut lines = vec![format!("reading {kind}s{origin}: {}", fields.join(", "))];
         if header.row > 1 {
             lines.push(format!("the header is row {}, and all above it is skipped", header.row));
         }
         let ignored = list(export::ignored_columns(header).map(|it| quote(&it.name)), LOCATIONS_MAX);
-        lines
-            .extend((!ignored.is_empty()).then(|| format!("edits in these columns are not read: {ignored}")));
-        let locations =
-            self.locations.iter().map(|(name, rows)| format!("{} ({})", quote(name), counted(*rows, "row")));
-        lines.extend(
-            (!self.locations.is_empty())
-                .then(|| format!("the counts are at {}", list(locations, LOCATIONS_MAX))),
-        );
+        if !ignored.is_empty() {
+            lines.push(format!("edits in these columns are not read: {ignored}"));
+        }
+        if !self.locations.is_empty() {
+            let show = |(name, rows): (&String, &u64)| format!("{} ({})", quote(name), counted(*rows, "row"));
+            lines.push(format!("the counts are at {}", list(self.locations.iter().map(show), LOCATIONS_MAX)));
+        }
         lines
     }
 }
@@ -161,21 +173,14 @@ fn groups<'a>(source: &'a Source, file: &'a Survey) -> impl Iterator<Item = Resu
 
 /// Refuses a flag that would do nothing with this file.
 fn check_flags(Survey { header, options, shop, sale, .. }: &Survey) -> Result<(), String> {
+    let has_stock_status = shop.tracker.is_some() || shop.in_stock.is_some();
+    let stock_statuses = r#""In stock?" or "Inventory tracker""#;
+    let has_for_sale = shop.has_status() || header.for_sale.is_some();
     let of_shops = [
         ("--published-only", options.published_only, shop.has_status(), r#""Published" or "Status""#),
         ("--sale-prices", options.sale_prices == Some(true), sale.is_some(), r#""Sale price""#),
-        (
-            "--stock-status",
-            options.stock_status == Some(true),
-            shop.tracker.is_some() || shop.in_stock.is_some(),
-            r#""In stock?" or "Inventory tracker""#,
-        ),
-        (
-            "--for-sale",
-            options.for_sale.is_some(),
-            shop.has_status() || header.for_sale.is_some(),
-            "for_sale",
-        ),
+        ("--stock-status", options.stock_status == Some(true), has_stock_status, stock_statuses),
+        ("--for-sale", options.for_sale.is_some(), has_for_sale, "for_sale"),
     ];
     let unused = of_shops.into_iter().find(|(_, is_given, has_column, _)| *is_given && !has_column);
     if let Some((flag, .., columns)) = unused.filter(|_| !header.is_of_shop()) {

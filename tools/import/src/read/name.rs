@@ -1,6 +1,7 @@
 //! Reads an item's name.
 
 use super::column::{INVALID, INVALID_BYTES};
+use super::layout::Format;
 use super::products::Product;
 use super::records::Record;
 use super::survey::Survey;
@@ -23,8 +24,17 @@ pub fn read(
         Wanted::beside(tidy(column.text(record)), Some(tidy(copy.text(record))))
     } else {
         let mut name = tidy(column.text(record));
-        // Shopify's title names a product, so a variant adds its options, as in `Mug - Blue / XL`.
-        if let Some(handles) = file.handles.as_ref().filter(|_| file.products.title.is_some()) {
+        if file.header.format == Format::WooCommerce {
+            // With many attributes, WooCommerce names a variation like its parent. With few, as in `Shirt - Long, S`.
+            let attributes = file.products.attributes.iter().filter(|it| it.is_filled(record));
+            let values = Vec::from_iter(attributes.map(|it| tidy(it.text(record)).replace("\\,", ",")));
+            if !name.is_empty() && !values.is_empty() && product.is_some_and(|it| tidy(&it.title) == name) {
+                name = format!("{name} - {}", values.join(", "));
+            }
+            // WordPress stores a title as HTML.
+            name = one_line(&html_escape::decode_html_entities(&name));
+        } else if let Some(handles) = file.handles.as_ref().filter(|_| file.products.title.is_some()) {
+            // Shopify's title names a product, so a variant adds its options, as in `Mug - Blue / XL`.
             if let Some(product) = product.filter(|_| name.is_empty()) {
                 name = tidy(&product.title);
             }

@@ -3,7 +3,7 @@
 //! In Shopify, that row is the first variant, and all variants have its handle. In WooCommerce it is the parent, which a
 //! variation names by its SKU or as `id:7`.
 
-use super::column::{Column, filled};
+use super::column::{Column, filled, key};
 use super::header::Header;
 use super::layout::Format;
 use super::records::Record;
@@ -25,8 +25,10 @@ pub struct Products {
     reference: Option<Column>,
     /// The columns by which a product is named, each with the prefix that a reference to it has.
     names: Vec<(Column, &'static str)>,
-    /// Shopify's title, unless the names come from another column.
+    /// Shopify's title or WooCommerce's name, unless the names come from another column.
     pub title: Option<Column>,
+    /// The values of a variation's attributes in WooCommerce.
+    pub attributes: Vec<Column>,
     by_name: HashMap<u64, Product>,
     /// Whether a product's row may be missing from `by_name`, because its name has moved into another column.
     may_lack_products: bool,
@@ -34,15 +36,20 @@ pub struct Products {
 
 impl Products {
     pub fn new(header: &Header) -> Self {
-        let (reference, names) = if header.format == Format::WooCommerce {
+        let is_woocommerce = header.format == Format::WooCommerce;
+        let title = if is_woocommerce { "Name" } else { "Title" };
+        let is_attribute =
+            |it: &&Column| key(&it.name).starts_with("attribute") && key(&it.name).ends_with("values");
+        let (reference, names) = if is_woocommerce {
             (header.column(&["Parent"]), vec![(header.column(&["SKU"]), ""), (header.column(&["ID"]), "id:")])
         } else {
             (header.handle.clone(), vec![(header.handle.clone(), "")])
         };
         Self {
-            reference,
             names: names.into_iter().filter_map(|(column, prefix)| Some((column?, prefix))).collect(),
-            title: header.name.clone().filter(|name| name.is_called("Title") && header.handle.is_some()),
+            title: header.name.clone().filter(|name| name.is_called(title) && reference.is_some()),
+            attributes: header.columns.iter().filter(is_attribute).cloned().collect(),
+            reference,
             by_name: HashMap::new(),
             may_lack_products: false,
         }

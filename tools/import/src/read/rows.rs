@@ -8,7 +8,7 @@ use super::products::Product;
 use super::records::Record;
 use super::scope::ScopeReader;
 use super::stock::StockReader;
-use super::survey::Survey;
+use super::survey::{Survey, hash_id};
 use super::values::ValueReader;
 use crate::currency;
 use crate::options::ForSale;
@@ -37,7 +37,9 @@ impl<'a> RowReader<'a> {
     pub fn read(&mut self, record: &Record) -> Group {
         let mut messages = Vec::new();
         let rows = self.read_rows(record, &mut messages);
-        Group { rows: or_report(rows, &mut messages), messages }
+        let is_wrong = rows.as_ref().is_err_and(|it| it.severity == Severity::Wrong);
+        let wrong_id = is_wrong.then(|| self.file.ids().read(record).ok()).flatten().map(|id| hash_id(&id));
+        Group { rows: or_report(rows, &mut messages), messages, wrong_id }
     }
 
     fn read_rows(&mut self, record: &Record, messages: &mut Vec<Message>) -> Result<Vec<Row>, Message> {
@@ -95,6 +97,7 @@ impl<'a> RowReader<'a> {
             name: or_report(name::read(file, record, product), messages),
             for_sale: or_report(self.read_for_sale(record, is_draft), messages),
             is_draft,
+            is_published: !is_draft && filled(&file.header.for_sale, record).is_none(),
             other_id: file.ids().other_id(record),
             ..Row::default()
         };
@@ -103,13 +106,10 @@ impl<'a> RowReader<'a> {
         row.id = id;
         let mut rows = Vec::new();
         for (column, location) in &file.location_columns {
+            let advise =
+                |it: Message| Message { text: it.text + "; if the column is no location, delete it", ..it };
             let stock =
-                StockReader { file, values, record, notes: messages }.read_column(column).map_err(|it| {
-                    Message {
-                        text: format!("{}; if the column is no location, delete it", it.text).into(),
-                        ..it
-                    }
-                });
+                StockReader { file, values, record, notes: messages }.read_column(column).map_err(advise);
             if let stock @ Some(_) = or_report(stock, messages) {
                 rows.push(Row { stock, location: Some(location.clone()), ..row.clone() });
             }
@@ -139,11 +139,8 @@ impl<'a> RowReader<'a> {
             {
                 return Ok(None);
             }
-            return Err(column.message(
-                Severity::Wrong,
-                record,
-                "the cell is empty; fill it in, or delete the row",
-            ));
+            let text = "the cell is empty; fill it in, or delete the row";
+            return Err(column.message(Severity::Wrong, record, text));
         };
         // With `--currency`, the export's copy is an amount in another currency.
         if currency.is_some() && header.currency.is_none() && !amount.is_unedited() {
@@ -175,10 +172,11 @@ impl<'a> RowReader<'a> {
             None => shop.has_status().then_some(Wanted::stated(!is_draft)),
         };
         Ok(wanted.map(|wanted| match options.for_sale {
-            Some(ForSale::All) => Wanted::stated(true),
             Some(ForSale::File) => Wanted::stated(wanted.value),
-            Some(ForSale::Keep) | None if wanted == Wanted::stated(true) => Wanted::offered(true),
-            Some(ForSale::Keep) | None => wanted,
+            Some(ForSale::Keep | ForSale::All) | None if wanted == Wanted::stated(true) => {
+                Wanted::offered(true)
+            }
+            Some(ForSale::Keep | ForSale::All) | None => wanted,
         }))
     }
 }

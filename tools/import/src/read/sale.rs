@@ -73,8 +73,6 @@ fn read_time(record: &Record, column: &Column, default: Time, now: DateTime) -> 
             text.split([' ', '/', '.', '-', ',']).find(|part| part.len() == 4 && !part.contains(':'))?;
         Date::new(year.parse().ok().filter(|year| *year != now.year())?, 1, 1).ok().zip(Some(default))
     };
-    found
-        .or_else(other_year)
-        .map(|(day, time)| day.to_datetime(time))
-        .ok_or_else(|| column.wrong(record, why))
+    let (day, time) = found.or_else(other_year).ok_or_else(|| column.wrong(record, why))?;
+    Ok(day.to_datetime(time))
 }

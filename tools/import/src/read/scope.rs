@@ -5,7 +5,6 @@ use super::id::IdReader;
 use super::inventory::Inventory;
 use super::records::Record;
 use crate::currency;
-use crate::options::Field;
 use crate::report::{FileError, Message, quote};
 use kassa_contract::currency::Currency;
 use std::collections::HashMap;
@@ -24,13 +23,21 @@ impl<'a> ScopeReader<'a> {
     pub fn currency(&self, record: &Record) -> Result<Option<Currency>, Message> {
         let flag = self.ids.options.named_currency();
         let Some(column) = filled(&self.ids.header.currency, record) else { return Ok(flag) };
-        let currency = currency::parse(column.text(record)).map_err(|why| {
-            column.wrong(record, format!("{why}; correct it, or ignore the column with --currency ''"))
-        })?;
-        match flag.filter(|flag| *flag != currency) {
-            Some(flag) => Err(column.wrong(record, contradiction(Field::Currency, &flag.to_string()))),
-            None => Ok(Some(currency)),
-        }
+        let cell = column.text(record);
+        let why = match (currency::parse(cell), flag) {
+            (Ok(currency), _) if flag.is_none_or(|flag| flag == currency) => return Ok(Some(currency)),
+            (_, Some(flag)) if currency::is_sign_of(cell, flag) => return Ok(Some(flag)),
+            (Ok(_), Some(flag)) => {
+                format!("contradicts --currency {flag}; leave the flag out to read each row's own currency")
+            }
+            (_, Some(flag)) => format!(
+                "is neither the code nor the sign of {flag}; write the row's code. --column currency= takes all rows as {flag}"
+            ),
+            (_, None) => "is not a currency's code of ISO 4217; write the code, or name the currency of all rows, as in \
+                          --currency EUR"
+                .to_owned(),
+        };
+        Err(column.wrong(record, why))
     }
 
     pub fn location(&mut self, record: &Record) -> Result<Option<String>, Message> {
@@ -39,10 +46,12 @@ impl<'a> ScopeReader<'a> {
             return Ok(flag.map(str::to_owned));
         };
         let location = self.read_name(record.cell(column.index)).map_err(|why| column.wrong(record, why))?;
-        match flag.filter(|flag| *flag != location) {
-            Some(flag) => Err(column.wrong(record, contradiction(Field::Location, &quote(flag)))),
-            None => Ok(Some(location)),
-        }
+        let Some(flag) = flag.filter(|flag| *flag != location).map(quote) else { return Ok(Some(location)) };
+        let why = format!(
+            "contradicts --location {flag}; if the column has shelves, ignore it with --column location=. Without the flag, \
+             each of its values becomes a location for good"
+        );
+        Err(column.wrong(record, why))
     }
 
     /// For a file that has a column of counts for each location: these columns, each with its location.
@@ -79,8 +88,4 @@ impl<'a> ScopeReader<'a> {
         }
         Ok(name)
     }
-}
-
-fn contradiction(field: Field, flag: &str) -> String {
-    format!("contradicts --{field} {flag}; leave the flag out to read each row's own {field}")
 }

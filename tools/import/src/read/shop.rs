@@ -20,7 +20,7 @@ pub struct ShopColumns {
     pub product_type: Option<Column>,
     /// Shopify's inventory tracker, which is empty if the quantity means nothing.
     pub tracker: Option<Column>,
-    /// WooCommerce's stock status.
+    /// WooCommerce's stock status. An export without quantities counts nothing, so its status is not read.
     pub in_stock: Option<Column>,
     /// The columns of features that kassa lacks, each with its note.
     unused: Vec<(Column, &'static str)>,
@@ -40,11 +40,9 @@ impl ShopColumns {
             find(Shopify, only_published, &["Published", "Published on online store"]),
             find(WooCommerce, false, &["Published"]),
         ];
+        let policies = ["Variant Inventory Policy", "Continue selling when out of stock"];
         let unused = [
-            (
-                find(Shopify, false, &["Variant Inventory Policy", "Continue selling when out of stock"]),
-                BACKORDERS,
-            ),
+            (find(Shopify, false, &policies), BACKORDERS),
             (find(WooCommerce, false, &["Backorders allowed?"]), BACKORDERS),
             (find(Shopify, false, &["Gift Card"]), GIFT_CARD),
         ];
@@ -56,7 +54,8 @@ impl ShopColumns {
             statuses: statuses.into_iter().flatten().collect(),
             product_type: find(WooCommerce, false, &["Type"]),
             tracker: of_stock(Shopify, &["Variant Inventory Tracker", "Inventory tracker"]),
-            in_stock: of_stock(WooCommerce, &["In stock?"]),
+            in_stock: of_stock(WooCommerce, &["In stock?"])
+                .filter(|_| header.stock.is_some() || header.format != WooCommerce),
             unused: unused.into_iter().chain(markets).filter_map(|(it, note)| Some((it?, note))).collect(),
         }
     }

@@ -2,6 +2,7 @@
 
 use encoding_rs::{Encoding, UTF_8};
 use encoding_rs_io::DecodeReaderBytesBuilder;
+use jiff::Timestamp;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
@@ -9,7 +10,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 pub enum Source {
-    File { file: File, opened_as: (u64, SystemTime) },
+    File { file: File, opened_as: (u64, SystemTime), is_pipe: bool },
     Memory(Vec<u8>),
 }
 
@@ -17,18 +18,28 @@ impl Source {
     /// Opens the file. An import reads its input several times, so a pipe is first copied to a temporary file.
     pub fn open(path: &Path) -> io::Result<Self> {
         let mut file = File::open(path)?;
-        if !file.metadata()?.is_file() {
+        let is_pipe = !file.metadata()?.is_file();
+        if is_pipe {
             let mut copy = tempfile::tempfile()?;
             io::copy(&mut file, &mut copy)?;
             file = copy;
         }
-        Ok(Self::File { opened_as: length_and_time(&file)?, file })
+        Ok(Self::File { opened_as: length_and_time(&file)?, file, is_pipe })
+    }
+
+    /// The modification time, in whole milliseconds like the ledger's. A time in the future means now.
+    pub fn written_at(&self) -> Option<Timestamp> {
+        let Self::File { opened_as: (_, modified), is_pipe: false, .. } = self else { return None };
+        let time = Timestamp::try_from((*modified).clamp(SystemTime::UNIX_EPOCH, SystemTime::now())).ok()?;
+        Timestamp::from_millisecond(time.as_millisecond()).ok()
     }
 
     /// Reads from the beginning. Several readers may be in use at once.
     pub fn bytes(&self) -> Box<dyn Read + '_> {
         match self {
-            Self::File { file, opened_as } => Box::new(FileReader { file, opened_as: *opened_as, offset: 0 }),
+            Self::File { file, opened_as, .. } => {
+                Box::new(FileReader { file, opened_as: *opened_as, offset: 0 })
+            }
             Self::Memory(bytes) => Box::new(&bytes[..]),
         }
     }

@@ -28,6 +28,7 @@ pub struct Survey<'a> {
     pub sale: Option<SaleColumns>,
     pub export: ExportColumns,
     pub handles: Option<Handles>,
+    unused_skus: Option<Column>,
     /// For a file that has a column of counts for each location: these columns, each with its location.
     pub location_columns: Vec<(Column, String)>,
     pub products: Products,
@@ -42,19 +43,20 @@ impl<'a> Survey<'a> {
         // `Self::walk` reports a record that cannot be read.
         let readable = || records(source, &header, options).map_while(Result::ok);
         let mut handles = Handles::new(&header);
-        if let Some(handles) =
-            handles.as_mut().filter(|_| options.ids_from_handles == Some(HandleIds::MissingOrRepeated))
-        {
+        let replaces_repeats = options.ids_from_handles == Some(HandleIds::MissingOrRepeated);
+        if let Some(handles) = handles.as_mut().filter(|_| replaces_repeats) {
             handles.find_repeated_skus(&header, readable());
         }
-        let ids = IdReader { header: &header, options, handles: None };
+        let ids = IdReader { header: &header, options, handles: None, unused_skus: None };
+        let skus = header.column(&["Variant SKU", "SKU"]);
         let mut survey = Self {
             options,
             shape: Shape::new(&header, readable()),
             shop: ShopColumns::find(&header, options),
             sale: SaleColumns::find(&header),
-            export: ExportColumns::find(&header),
+            export: ExportColumns::find(&header, options),
             handles,
+            unused_skus: skus.filter(|it| header.is_of_shop() && *it != header.id),
             location_columns: ScopeReader::new(ids).location_columns()?,
             products: Products::new(&header),
             marks: Marks::default(),
@@ -68,15 +70,19 @@ impl<'a> Survey<'a> {
 
     pub fn ids(&self) -> IdReader<'_> {
         let handles = self.options.ids_from_handles.and(self.handles.as_ref());
-        IdReader { header: &self.header, options: self.options, handles }
+        IdReader {
+            header: &self.header,
+            options: self.options,
+            handles,
+            unused_skus: self.unused_skus.as_ref(),
+        }
     }
 
     fn walk(&mut self, source: &Source) -> Result<(), FileError> {
         let header = &self.header;
         let mut numbers = Vec::from_iter(header.amount.iter().chain(&header.stock));
-        numbers.extend(
-            header.inventory.iter().flat_map(Inventory::columns).chain(self.sale.iter().map(|it| &it.price)),
-        );
+        numbers.extend(header.inventory.iter().flat_map(Inventory::columns));
+        numbers.extend(self.sale.iter().map(|it| &it.price));
         let copies = Vec::from_iter(numbers.iter().filter_map(|column| header.copy_of(column)));
         let (headers, mut ids) = (HeaderFinder::new(header, self.options), Vec::new());
         for record in records(source, header, self.options) {

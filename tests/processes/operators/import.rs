@@ -61,6 +61,8 @@ impl Shop {
         ]);
         let output = output(command.args(words.map(|flag| format!("--{flag}"))));
         let [summary, said] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
+        // Whether progress is shown depends on the machine's load.
+        let said = said.split_inclusive('\n').filter(|line| !line.ends_with(" %\n")).collect();
         (output.status.code().unwrap(), summary.trim_end().to_owned(), said)
     }
 

@@ -162,7 +162,7 @@ impl Case<'_> {
         format!("{header}\n{}\n", rows.join("\n"))
     }
 
-    /// What happens between the writing of the file and its import.
+    /// What happens between the writing of the file and its import. The ledger's time has advanced, so no recall looks like a draft.
     fn trade(&mut self, Item { sku, state, places, .. }: &mut Item) {
         for (index, place) in places.iter_mut().filter(|it| it.exists).enumerate() {
             if place.committed > 0 && self.random.random_bool(0.3) {
@@ -187,7 +187,6 @@ impl Case<'_> {
         let (file, written) = (self.file(&mut items), shop.now());
         shop.write_file(&file, written);
         items.iter_mut().for_each(|item| self.trade(item));
-        // A recall must be later than its item's creation, or the item would look like a draft. `now` has seen to that.
         let look = || {
             Vec::from_iter(
                 items.iter().map(|item| shop.json(&format!("items?id={}", item.sku))["data"][0].clone()),

@@ -10,7 +10,9 @@ pub fn run(args: &ImportArgs) -> anyhow::Result<Exit> {
     };
     // A repeat after an interruption must mean the same moment, and an evening's count must not be taken as midnight's.
     let mut after_date = text.split([' ', 'T', 't']).filter(|word| !word.is_empty()).skip(1);
-    if time::is_relative(text) || !after_date.any(|word| word.starts_with(|c: char| c.is_ascii_digit())) {
+    if time::is_relative(text)
+        || !after_date.next().is_some_and(|word| word.starts_with(|c: char| c.is_ascii_digit()))
+    {
         let why = "give the time of day with its date, such as \"2026-03-01 18:00\", or the word file";
         return Err(fail::usage(format!("--counted-at {text}: {why}")).into());
     }

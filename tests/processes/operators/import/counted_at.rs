@@ -88,6 +88,7 @@ fn the_time_is_absolute_and_neither_in_the_future_nor_trimmed() {
         ("10min ago", "with its date"),
         ("2020-03-01", "time of day"),
         ("2020-03-01 +01:00", "time of day"),
+        ("2020-03-01 Etc/GMT0", "time of day"),
         ("2999-01-01 18:00", "future"),
         (&trimmed.to_string(), "trimmed"),
     ] {

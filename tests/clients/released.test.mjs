@@ -5,7 +5,7 @@ import { cpSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { makeFolder } from "./project.mjs";
 
-const LAST_RELEASE = "2e49e78b";
+const LAST_RELEASE = "294afe37";
 const ROOT = `${import.meta.dirname}/../..`;
 
 test("the examples in the last release's READMEs", (t) => {

@@ -28,10 +28,11 @@ start_pod() {
   for peer in "${pods[@]}"; do peers+=${peers:+,}$peer=127.0.0.1:$((port + 200 + peer)); done
   mkdir -p "$data/pod-$1"
   [ -p "$work/faults-$1" ] || mkfifo "$work/faults-$1"
-  "${3:-$kassa}" serve --pod "$1" --data "$data/pod-$1/disk" --peers "$peers" --with-parent $$ \
+  # An older release may lack this key, and would refuse it as a flag.
+  KASSA_CLUSTER_JOIN_ONLY=false "${3:-$kassa}" serve --pod "$1" --data "$data/pod-$1/disk" --peers "$peers" --with-parent $$ \
     --http "127.0.0.1:$((port + $1))" --operator "127.0.0.1:$((port + 100 + $1))" --fabric "127.0.0.1:$((port + 200 + $1))" \
     --set cluster.replace_lost_after_s=1 ${2:+--set "cluster.zone=$2"} --set "cluster.pods=${founders:-${#pods[@]}}" \
-    --set cluster.join_only=false --faults-from-stdin <>"$work/faults-$1" >>"$data/pod-$1/log" 2>&1 &
+    --faults-from-stdin <>"$work/faults-$1" >>"$data/pod-$1/log" 2>&1 &
   pids[$1]=$!
 }
 

@@ -25,7 +25,7 @@ trade_with_tax() {
   v1_again 409 PUT "$eve/orders/taxed/refunds/book" '{"lines": [{"line": 0, "quantity": 1}], "amount": "98", "reason": "worn"}'
   v1_again 200 PUT "$eve/orders/taxed/refunds/amount" '{"amount": "10", "to": "wallet", "reason": "late"}'
   v1_again 200 PUT "$eve/orders/taxed/refunds/tax" '{"amount": "5", "tax": "0.8", "reason": "scratch"}'
-  v1_again 200 PUT "$eve/orders/taxed/refunds/coat" '{"lines": [{"line": 1, "quantity": 1, "restock": true}], "reason": "returned"}'
+  v1_again 200 PUT "$eve/orders/taxed/refunds/coat" '{"lines": [{"line": 1, "quantity": 1, "restock": true}], "amount": "105", "reason": "returned"}'
 
   order=$eve/orders/parcels
   v1_again 200 PUT "$order" '{"currency": "KWD", "payment": "external", "ship": true, "tax_included": true, "metadata": {"channel": "web"}, "lines": [{"sku": "'"$coat"'", "quantity": 5, "discount": "0.005", "tax": "7.001", "location": "001"}]}'

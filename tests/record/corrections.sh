@@ -19,7 +19,7 @@ correct_orders() {
   v1_again 409 PUT "$order/shipments/stayed" "{$one}"
 
   v1_again 200 PUT "$order/refunds/bank" '{"amount": "12", "settled": true, "reference": "dispute_1", "reason": "chargeback"}'
-  v1_again 200 PUT "$order/refunds/failed" "{$one, \"reason\": \"returned\"}"
+  v1_again 200 PUT "$order/refunds/failed" "{$one, \"amount\": \"40\", \"reason\": \"returned\"}"
   v1_again 200 POST "$order/refunds/failed/void" '{"reason": "the card is closed"}'
 }
 

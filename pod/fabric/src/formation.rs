@@ -42,6 +42,8 @@ pub struct Forming {
     /// `None` if only an operator can start that.
     refilled_after: Option<Duration>,
     may_form: bool,
+    /// Whether a peer has told of a cluster that has no disk on record for this pod.
+    is_newcomer: bool,
 }
 
 impl Forming {
@@ -60,6 +62,7 @@ impl Forming {
             witnesses: BTreeMap::new(),
             refilled_after,
             may_form: true,
+            is_newcomer: false,
         };
         forming.conclude();
         forming
@@ -172,6 +175,7 @@ impl Meeting for Forming {
         self.unknown.retain(|pod| formed.disk_of(*pod).is_none());
         let (pod, disk) = (self.hello.pod, self.hello.disk);
         // If the cluster has no disk on record for this pod, the pod is new, and keeps waiting until `kassa scale` adds it.
+        self.is_newcomer = formed.disk_of(pod).is_none();
         let Some(known) = formed.disk_of(pod) else { return Ok(()) };
         if known != disk {
             (self.other_disk, self.may_form) = (Some(known), false);
@@ -193,7 +197,8 @@ impl Meeting for Forming {
 
     fn waits_for(&self) -> String {
         let Hello { pod, disk, .. } = self.hello;
-        if !self.pods.contains(&pod) && self.other_disk.is_none() {
+        let is_founder = self.pods.contains(&pod);
+        if !is_founder && (self.is_newcomer || self.may_form) && self.other_disk.is_none() {
             let more = pod.0 + 1;
             return format!("{pod} is not wanted yet: `kassa scale {more}` lets it in");
         }
@@ -201,9 +206,11 @@ impl Meeting for Forming {
             if self.may_form {
                 return format!("the cluster has not formed yet: waiting for {}", self.missing());
             }
-            return "this pod's disk is empty, and no pod with data has answered. If the shop exists, mount its disks, and start \
-                    its pods again. Only for a new shop, run `kassa init` with the --url of this pod's operators' port"
-                .to_owned();
+            let founder = self.pods.first().filter(|_| !is_founder).unwrap_or(&pod);
+            return format!(
+                "this pod's disk is empty, and no pod with data has answered. If the shop exists, mount its disks, and start \
+                 its pods again. Only for a new shop, run `kassa init` with the --url of {founder}'s port for operators"
+            );
         };
         let refilled = match self.refilled_after {
             Some(after) => format!(

@@ -29,7 +29,7 @@ pub use settings::{TlsError, explain, provider};
 /// The name in every pod's certificate.
 pub const NAME: &str = "fabric.kassa";
 /// Operators are warned if a pod's certificate expires in fewer days than this.
-pub const WARNING_DAYS: u64 = 14;
+const WARNING_DAYS: u64 = 14;
 const DAY_S: u64 = 24 * 60 * 60;
 /// How often the certificate files are reloaded.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(10);

@@ -165,7 +165,7 @@ fn listen_to_operators(config: &Config) -> anyhow::Result<Option<std::net::TcpLi
         Err(error) if error.kind() == ErrorKind::AddrInUse && !config.is_operator_set => {
             warn!(
                 "`operator` is not set, and its default {} is taken: this pod runs without an operators' port, and so without \
-                 console and metrics. Give each pod an `operator` of its own",
+                 console, metrics and `kassa init`. Give each pod an `operator` of its own",
                 config.operator
             );
             Ok(None)

@@ -133,7 +133,9 @@ fn no_second_cluster_forms_while_a_pod_with_data_can_be_reached() {
     let plan = plan(dir.path(), 4);
     let mut pods = start_all(&plan);
     init(&plan, 3).expect(3, "a founder with --url: p0, p1, p2");
+    pods[3].wait_line("with the --url of p0's port");
     init(&plan, 0).expect(0, FORMED);
+    pods[3].wait_line("`kassa scale 4` lets it in");
     expect(0, &mut plan.operate(0, &["scale", "4", "--wait"]));
     init(&plan, 3).expect(0, EXISTS);
     let empty = |pod: u16, pods: &mut [Process]| {

@@ -30,13 +30,13 @@ before(() => {
   symlinkSync(resolve("node_modules/@types"), `${SHOP}/node_modules/@types`);
 });
 
-describe("today's README", () => testSamples(readFileSync("README.md", "utf8"), "shop"));
+describe("today's README", () => testSamples(readFileSync("README.md", "utf8")));
 
 describe("the last release's README", () =>
-  testSamples(execFileSync("git", ["show", `${LAST_RELEASE}:./README.md`], { encoding: "utf8" }), "unshared-account"));
+  testSamples(execFileSync("git", ["show", `${LAST_RELEASE}:./README.md`], { encoding: "utf8" })));
 
-function testSamples(readme: string, KASSA_STRIPE_CLUSTER: string): void {
-  const settings = { KASSA_STRIPE_ORDERS: readme.match(/KASSA_STRIPE_ORDERS=(\S+)/)![1]!, KASSA_STRIPE_CLUSTER };
+function testSamples(readme: string): void {
+  const settings = { KASSA_STRIPE_ORDERS: readme.match(/KASSA_STRIPE_ORDERS=(\S+)/)![1]!, KASSA_STRIPE_CLUSTER: "shop" };
   const blocks = [...readme.matchAll(/```js\n(.*?)```/gs)].map((it) => it[1]);
   const [library, hold, checkout, checkoutReturn, element, elementReturn, extend] = blocks;
 

@@ -177,7 +177,7 @@ fn on_ids() {
     shop.advises(
         &format!("5 {mode}"),
         &copied,
-        "give the duplicate a SKU of its own, or give --ids-from-handles missing,",
+        "give the duplicate a SKU of its own, or keep it a draft and give --ids-from-handles missing,",
     );
     shop.accepts("5 --ids-from-handles=missing", &copied);
     shop.advises("6", copied.replace("draft", "active"), "give each product a SKU of its own");

@@ -64,6 +64,7 @@ impl Case<'_> {
 
     fn check_unedited(&self, row: &Row, count: u64, units: Units, writes: &mut Writes) -> Decided<()> {
         if count == units.on_hand {
+            return Ok(());
         } else if self.earlier_count_matches(row, count)? == Some(true) {
             writes.counted_before.push(self.id_of_count(row));
         } else {

@@ -17,7 +17,7 @@ use crate::write::{Amount, adjustment_id};
 use jiff::Timestamp;
 
 const ADJUSTED: &str = "was adjusted after --counted-at, by a delivery or by another count, so its count is left out; \
-                        count it again, or send the difference as a delta";
+                        count it again, or wait for a newer export";
 
 impl Case<'_> {
     pub(super) fn plan_past_count(

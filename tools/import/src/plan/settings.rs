@@ -105,13 +105,13 @@ impl Case<'_> {
         } else if is_offered {
             // In the place of `--for-sale all`, either value would take the drafts off sale.
             let other_ways = if flag == Some(ForSale::All) {
-                "or else delete the row"
+                "delete the row"
             } else {
-                "or else give --for-sale keep. --for-sale file ends all recalls of the file's items"
+                "unpublish the product. --for-sale keep reports no such item, and --for-sale file ends all recalls of the file's items"
             };
             let text = format!(
                 "is for sale in the file, but stays off sale, as after a recall; if that is over, put it on sale {BY_HAND}, \
-                 {other_ways}"
+                 and otherwise {other_ways}"
             );
             writes.say(Severity::Reported, row, text);
         }

@@ -52,8 +52,8 @@ impl IdReader<'_> {
         let handles = self.handles.filter(|_| self.has_own_id(record))?;
         let sku = tidy(self.header, record, &self.header.id);
         Some(if handles.repeated_skus.contains(&sku) {
-            let advice = "give the duplicate a SKU of its own, or give --ids-from-handles missing, which skips a draft \
-                          with the SKU of a published product";
+            let advice = "give the duplicate a SKU of its own, or keep it a draft and give --ids-from-handles missing, \
+                          which skips a draft with the SKU of a published product";
             OtherId { id: sku, advice }
         } else {
             let advice = "make that id the SKU of this product alone";

@@ -86,7 +86,7 @@ fn a_founder_counts_only_if_it_is_heard_after_the_call_and_a_failed_call_permits
     let mut pods = start_all(&plan);
     pods.iter().for_each(assert_waits);
     pods[2].kill();
-    init(&plan, 0).expect(3, "has not heard from p2");
+    init(&plan, 0).expect(3, "has not heard from p2. Start each founder");
 
     pods[2] = start(&plan, 2);
     pods.iter().rev().for_each(assert_waits);
@@ -132,7 +132,7 @@ fn no_second_cluster_forms_while_a_pod_with_data_can_be_reached() {
     let dir = scratch();
     let plan = plan(dir.path(), 4);
     let mut pods = start_all(&plan);
-    init(&plan, 3).expect(3, "a founder with --url: p0, p1, p2");
+    init(&plan, 3).expect(3, "no founder: name the operators' port of a founder with --url: p0, p1, p2");
     pods[3].wait_line("with the --url of p0's port");
     init(&plan, 0).expect(0, FORMED);
     pods[3].wait_line("`kassa scale 4` lets it in");
@@ -167,6 +167,8 @@ fn a_future_pod_need_not_run() {
     let dir = scratch();
     let plan = plan(dir.path(), 4);
     let _founders = [0, 1, 2].map(|pod| start(&plan, pod));
+    run(kassa().args(["init", "--url", &format!("127.0.0.1:{}", plan.http(1))]))
+        .expect(3, "name the operators' port");
     init(&plan, 1).expect(0, FORMED);
     good(plan.http(1), "GET", "/v1/items");
 }

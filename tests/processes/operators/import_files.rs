@@ -254,7 +254,7 @@ map,Default Title,,MAP,1,5
 #[test]
 fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
     expect![[r#"
-        kassa: 2 rows (2-3), such as row 2: "HAT" is also in row 3; give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if they were never imported
+        kassa: 2 rows (2-3), such as row 2: "HAT" is also in row 3; give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if that SKU is no item yet
         kassa: row 5, column "Variant SKU": the item has no id; give --ids-from-handles missing, or fill it in
         kassa: nothing was imported: file.csv has 3 bad rows; --skip-bad-rows imports the other rows
         exit 1
@@ -264,7 +264,7 @@ fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
         {"sku":"MAP","price":"5","stock":1}
         kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
         kassa: row 4: skipped, with only an image
-        kassa: skipped 2 rows (2-3), such as row 2: "HAT" is also in row 3; give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if they were never imported
+        kassa: skipped 2 rows (2-3), such as row 2: "HAT" is also in row 3; give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if that SKU is no item yet
         kassa: the file has 2 items and 2 bad rows; nothing was imported
         exit 1
     "#]].assert_eq(&dry_run("--skip-bad-rows --ids-from-handles missing", SHOPIFY_WITHOUT_SKUS));

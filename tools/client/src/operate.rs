@@ -101,6 +101,10 @@ async fn ask_any(pods: &[Target], request: &Request) -> anyhow::Result<String> {
                     ));
                 }
             }
+            Ok(reply) if reply.status == 404 && reply.field("code") == "no_such_path" => {
+                let advice = "name the operators' port, by default 8100, of a pod that runs this release";
+                return Err(fail::impossible(format!("{url}: {}\n{advice}", reply.detail())).into());
+            }
             Ok(reply) => return Err(fail::impossible(format!("{url}: {}", reply.detail())).into()),
             Err(broken) => {
                 let why = broken.explain(&url, "name a pod that runs with --url");

@@ -36,13 +36,13 @@ pub(super) async fn call(pod: &mpsc::Sender<Call>) -> Result<Initialized, Proble
         Answer::Formed => return Ok(Initialized { formed: true }),
         Answer::Exists => return Ok(Initialized { formed: false }),
         Answer::Missing(pods) => format!(
-            "no cluster was formed: this pod has not heard from {pods}\n\
-             this pod's log names any peer that it refuses; repeat `kassa init` once all are in order"
+            "no cluster was formed: this pod has not heard from {pods}. Start each founder, or read in this pod's log why one is \
+             refused. Then repeat `kassa init`"
         ),
         Answer::NoFounder(founders) => {
             let founders: Vec<String> = founders.iter().map(PodId::to_string).collect();
             format!(
-                "this pod is no founder\nname the operators' port of a founder with --url: {}",
+                "this pod is no founder: name the operators' port of a founder with --url: {}",
                 founders.join(", ")
             )
         }

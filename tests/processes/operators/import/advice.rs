@@ -198,7 +198,7 @@ fn on_recalls_and_exports() {
     for sku in ["A", "B"] {
         shop.put(&format!("items/{sku}"), r#"{"for_sale": false}"#);
     }
-    shop.advises("1", &products, "put it on sale in the office or with PUT /v1/items/{sku}");
+    shop.advises("1", &products, "put \"A\" on sale in the office or with PUT /v1/items/{sku}");
     shop.put("items/A", r#"{"for_sale": true}"#);
     shop.accepts("1 --for-sale=keep", &products);
 

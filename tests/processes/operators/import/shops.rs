@@ -27,11 +27,10 @@ fn a_draft_goes_on_sale_once_it_is_published_and_only_a_flag_ends_a_recall() {
     assert_eq!(shop.sells(), [false, true]);
     shop.put("items/TEA", r#"{"for_sale": false}"#);
     for name in ["c", "c --for-sale=all"] {
-        shop.reports(
-            name,
-            &both,
-            "2 rows (2-3), such as row 2: \"MUG\" is for sale in the file, but stays off sale",
-        );
+        // Each item needs a decision of its own, so each is named.
+        for sku in ["MUG", "TEA"] {
+            shop.reports(name, &both, &format!("put \"{sku}\" on sale in the office"));
+        }
     }
     shop.accepts("c --for-sale=keep", &both);
     assert_eq!(shop.sells(), [false, false]);

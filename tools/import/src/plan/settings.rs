@@ -5,7 +5,7 @@ use super::change::Writes;
 use super::facts::{Decided, Question};
 use crate::currency::{self, TOO_MANY};
 use crate::options::{Field, ForSale};
-use crate::report::Severity;
+use crate::report::{Severity, quote};
 use crate::row::{Origin, Row, Wanted};
 use crate::spelling::one_line;
 use kassa_contract::currency::CURRENCIES_MAX;
@@ -107,11 +107,12 @@ impl Case<'_> {
             let other_ways = if flag == Some(ForSale::All) {
                 "delete the row"
             } else {
-                "unpublish the product. --for-sale keep reports no such item, and --for-sale file ends all recalls of the file's items"
+                "unpublish its product, if all variants are recalled. --for-sale keep reports no such item, and --for-sale file ends all recalls of the file's items"
             };
             let text = format!(
-                "is for sale in the file, but stays off sale, as after a recall; if that is over, put it on sale {BY_HAND}, \
-                 and otherwise {other_ways}"
+                "is for sale in the file, but stays off sale, as after a recall or a withdrawal; if that is over, \
+                 put {} on sale {BY_HAND}, and otherwise {other_ways}",
+                quote(&row.id)
             );
             writes.say(Severity::Reported, row, text);
         }

@@ -91,7 +91,7 @@ impl IdReader<'_> {
     /// Shopify allows a repeated SKU, and makes one whenever a product is duplicated.
     pub fn advice_on_repeat(&self) -> &'static str {
         if self.has_handles() && matches!(self.options.ids_from_handles, None | Some(HandleIds::Missing)) {
-            "give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if they were never imported"
+            "give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if that SKU is no item yet"
         } else {
             "keep one of the rows"
         }

@@ -13,6 +13,8 @@ use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 
 pub const BY_HAND: &str = "in the office or with PUT /v1/items/{sku}";
+const KEEP_OR_FILE: &str = ". With --for-sale keep, a product that is published again stays off sale with exit code 0. \
+                            --for-sale file ends all recalls of the file's items";
 pub const OVERWRITE: &str =
     "--overwrite sets all of the file's prices, names and for_sale, which ends recalls";
 
@@ -96,7 +98,8 @@ impl Case<'_> {
         let is_first_sale =
             is_offered && row.is_published && self.facts.was_never_on_sale.ok_or(Question::WasNeverOnSale)?;
         if !is_first_sale && wanted.value && flag == Some(ForSale::Keep) && !wanted.is_edited() {
-            writes.say(Severity::Note, row, format!("stays off sale, until you put it back {BY_HAND}"));
+            let text = format!("stays off sale, until you put {} back {BY_HAND}", quote(&row.id));
+            writes.say(Severity::Note, row, text);
         } else if is_first_sale
             || self.account.is_none()
             || self.replaces(row, Field::ForSale, wanted, |it| *it == current, writes)
@@ -104,14 +107,10 @@ impl Case<'_> {
             writes.replace(row, Field::ForSale, current).for_sale = Some(wanted.value);
         } else if is_offered {
             // In the place of `--for-sale all`, either value would take the drafts off sale.
-            let other_ways = if flag == Some(ForSale::All) {
-                "delete the row"
-            } else {
-                "unpublish its product, if all variants are recalled. --for-sale keep reports no such item, and --for-sale file ends all recalls of the file's items"
-            };
+            let flags = if flag == Some(ForSale::All) { "" } else { KEEP_OR_FILE };
             let text = format!(
-                "is for sale in the file, but stays off sale, as after a recall or a withdrawal; if that is over, \
-                 put {} on sale {BY_HAND}, and otherwise {other_ways}",
+                "is for sale in the file, but stays off sale, as after a recall or a withdrawal; if that is over, put {} on \
+                 sale {BY_HAND}. Otherwise do nothing: the rest is imported, and the report ends if it is unpublished{flags}",
                 quote(&row.id)
             );
             writes.say(Severity::Reported, row, text);

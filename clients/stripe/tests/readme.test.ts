@@ -16,6 +16,7 @@ const SHOP = `${scratch}/shop`;
 const TSC = resolve("node_modules/.bin/tsc");
 const STRICT = "--noEmit --strict --noUnusedLocals --skipLibCheck --module nodenext --types node".split(" ");
 const LAST_RELEASE = "294afe37";
+const KASSA_STRIPE_CLUSTER = "shop";
 
 // What happens between two blocks.
 const RELEASE = "await cards.kassa.releaseOrderByRef(order.ref);";
@@ -36,7 +37,7 @@ describe("the last release's README", () =>
   testSamples(execFileSync("git", ["show", `${LAST_RELEASE}:./README.md`], { encoding: "utf8" })));
 
 function testSamples(readme: string): void {
-  const settings = { KASSA_STRIPE_ORDERS: readme.match(/KASSA_STRIPE_ORDERS=(\S+)/)![1]!, KASSA_STRIPE_CLUSTER: "shop" };
+  const settings = { KASSA_STRIPE_ORDERS: readme.match(/KASSA_STRIPE_ORDERS=(\S+)/)![1]!, KASSA_STRIPE_CLUSTER };
   const blocks = [...readme.matchAll(/```js\n(.*?)```/gs)].map((it) => it[1]);
   const [library, hold, checkout, checkoutReturn, element, elementReturn, extend] = blocks;
 

@@ -6,7 +6,8 @@ import { entryAmount, entryBalance, entryChange, entryDetails, entryTitle } from
 import { MAIN_STOCK, present } from "./shared/wording";
 import { isolate } from "./text";
 
-export const link = (text: string, onclick: () => void) => Object.assign(make("button", "link", isolate(text)), { onclick });
+export const link = (text: string, onclick: () => void) =>
+  Object.assign(make("button", "link", isolate(text)), { onclick });
 
 /** An item's own entries count only the units of its unnamed location. */
 function balanceNote({ account, held, committed }: Entry) {
@@ -17,11 +18,20 @@ function balanceNote({ account, held, committed }: Entry) {
 export function entryRow(entry: Entry, time: string, name: Node | string) {
   const [amount, balance] = [entryAmount(entry), entryBalance(entry)];
   const note = balance && balanceNote(entry);
-  return make("tr", "",
+  return make(
+    "tr",
+    "",
     make("td", "", time),
     make("td", "", name),
     make("td", "", entryTitle(entry)),
     make("td", "amount", entryChange(entry) || "–"),
     make("td", "amount", balance || "–", ...(note ? [" ", make("small", "", note)] : [])),
-    make("td", "details", present(amount && `Amount: ${amount}`, ...entryDetails(entry), entry.actor && `by ${isolate(entry.actor)}`).join(" · ")));
+    make(
+      "td",
+      "details",
+      present(amount && `Amount: ${amount}`, ...entryDetails(entry), entry.actor && `by ${isolate(entry.actor)}`).join(
+        " · ",
+      ),
+    ),
+  );
 }

@@ -53,8 +53,13 @@ async function readStatement(type: string, id: string, cursor: string | null) {
 /** Each location has its own statement, so no balance there is the item's. */
 function unitsByLocation(item: Item) {
   if (locationsOf(item).length === 1) return [];
-  const open = (id: string) => (id ? openStatement("location", [item.sku, id].map(encodeURIComponent).join("/")) : openStatement("item", item.sku));
-  const each = locationsOf(item).flatMap(([id, { on_hand }], index) => [index ? ", " : " ", `${count(on_hand)} in `, link(id || MAIN_STOCK, () => open(id))]);
+  const open = (id: string) =>
+    id ? openStatement("location", [item.sku, id].map(encodeURIComponent).join("/")) : openStatement("item", item.sku);
+  const each = locationsOf(item).flatMap(([id, { on_hand }], index) => [
+    index ? ", " : " ",
+    `${count(on_hand)} in `,
+    link(id || MAIN_STOCK, () => open(id)),
+  ]);
   return [`On hand: ${count(totalUnits(item, "on_hand"))}. Each location has its own statement:`, ...each, "."];
 }
 
@@ -66,13 +71,20 @@ async function showStatement(type: string, id: string, from: string | null) {
   if (!from) for (const old of [rows, places]) old.replaceChildren();
   if (page instanceof Error) {
     const isUnknown = page instanceof Failure && page.code === "user_not_found";
-    say(byId("statement-note"), isUnknown ? `There is no ${account}.` : `The ${account} could not be read. ${page.message}.`);
+    say(
+      byId("statement-note"),
+      isUnknown ? `There is no ${account}.` : `The ${account} could not be read. ${page.message}.`,
+    );
     retryLater(page, () => own === asked && showStatement(type, id, from));
   } else {
     rows.append(...page.data.map(statementRow));
     places.replaceChildren(make("span", "", ...(page.item ? unitsByLocation(page.item) : [])));
-    const shown = rows.children.length ? `The ${account}, newest first.` : `The ${account} has not changed since the ledger began.`;
-    const trimmed = rows.children.length ? `${shown} Older entries are trimmed.` : `All entries of the ${account} are trimmed.`;
+    const shown = rows.children.length
+      ? `The ${account}, newest first.`
+      : `The ${account} has not changed since the ledger began.`;
+    const trimmed = rows.children.length
+      ? `${shown} Older entries are trimmed.`
+      : `All entries of the ${account} are trimmed.`;
     say(byId("statement-note"), page.truncated ? trimmed : shown);
     older.onclick = () => showStatement(type, id, page.cursor);
   }

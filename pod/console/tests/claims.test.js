@@ -2,7 +2,22 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { act, confirm, controlOf, hasNoWarning, loaded, loseAnswers, open, page, prepare, review, sell, useOffice, v1, warns } from "./office.js";
+import {
+  act,
+  confirm,
+  controlOf,
+  hasNoWarning,
+  loaded,
+  loseAnswers,
+  open,
+  page,
+  prepare,
+  review,
+  sell,
+  useOffice,
+  v1,
+  warns,
+} from "./office.js";
 import { looksRight, press, shows } from "./shop.js";
 
 useOffice(["shop"]);
@@ -12,7 +27,8 @@ const notes = async () => (await texts("#view .warn.note")).join(" ");
 const units = (quantity) => [{ line: 0, quantity }];
 
 /** An order of four units of 25. */
-const sellFour = (name, terms) => sell(name, { lines: [{ sku: name, quantity: 4, unit_price: "25" }], discount: "0", ship: false, ...terms });
+const sellFour = (name, terms) =>
+  sell(name, { lines: [{ sku: name, quantity: 4, unit_price: "25" }], discount: "0", ship: false, ...terms });
 
 async function voidAndWin(order, owed) {
   await open(order);
@@ -38,7 +54,10 @@ test("after a won dispute, units that were cancelled for nothing are owed, and t
 });
 
 test("after a won dispute, only what a return has lacked is owed, and other money may have paid it", async () => {
-  for (const [name, goodwill, owed] of [["returned", null, /So €10.00 is owed/], ["scratched", "4", /up to €10.00 is owed.*or €6.00 if the other €4.00/]]) {
+  for (const [name, goodwill, owed] of [
+    ["returned", null, /So €10.00 is owed/],
+    ["scratched", "4", /up to €10.00 is owed.*or €6.00 if the other €4.00/],
+  ]) {
     const { order } = await sellFour(name);
     await v1(`${order}/refunds/dispute`, { amount: "60", settled: true, reason: "fraud" });
     await v1(`${order}/refunds/return`, { lines: units(1), amount: "15", reason: "too small" });
@@ -54,7 +73,10 @@ test("after a won dispute, only what a return has lacked is owed, and other mone
     assert.match(await notes(), /up to €60.00 may be owed in all/);
     await act("Refund", { Amount: "10" }, "Refund €10.00?");
     await loaded();
-    assert.match(await notes(), /^Money that the provider had given back was voided. If you won a dispute, nothing is owed/);
+    assert.match(
+      await notes(),
+      /^Money that the provider had given back was voided. If you won a dispute, nothing is owed/,
+    );
   }
 });
 
@@ -65,7 +87,10 @@ test("a refund's form shows the units' value and earlier money, and warns of an 
   await press(page, "Refund");
   await controlOf("Units").fill("1");
   await controlOf("Amount").fill("40");
-  assert.deepEqual(await texts("dialog .facts div"), ["Value of the chosen units€25.00", "Already gone back without lines€10.00"]);
+  assert.deepEqual(await texts("dialog .facts div"), [
+    "Value of the chosen units€25.00",
+    "Already gone back without lines€10.00",
+  ]);
   await warns("€40.00 is more than the chosen units' value of €25.00.");
   await looksRight(page, "office-above-value");
   await review({});
@@ -121,7 +146,10 @@ test("an id that was released but never placed decides no currency, and shows no
     await press(page, "Back");
     await review({ Currency: ["Shop currency"] });
     await warns("cannot use an amount in Shop currency");
-    assert.deepEqual((await texts("#view td")).filter((text) => text === "0.00"), []);
+    assert.deepEqual(
+      (await texts("#view td")).filter((text) => text === "0.00"),
+      [],
+    );
   }
 });
 
@@ -175,14 +203,23 @@ test("Refund again is offered only if the office can tell that the voided money 
   await voidRefund("dispute");
   const lines = [{ sku: "fee", quantity: 1, unit_price: "1", stock: false }];
   for (let batch = 0; batch < 16; batch++) {
-    const orders = Array.from({ length: 125 }, (_, n) => ({ customer: "busy", id: `${batch}-${n}`, currency: "EUR", lines, payment: "external" }));
+    const orders = Array.from({ length: 125 }, (_, n) => ({
+      customer: "busy",
+      id: `${batch}-${n}`,
+      currency: "EUR",
+      lines,
+      payment: "external",
+    }));
     await v1("orders", { orders }, "POST");
   }
   assert.ok((await v1(customer)).version > 2000);
   await voidRefund("failed");
   await open(order);
   assert.deepEqual(await texts(".history button"), ["Refund again"]);
-  assert.match(await notes(), /up to €7.00 may be owed.*A refund or a chargeback was voided, so up to €20.00 may be owed/);
+  assert.match(
+    await notes(),
+    /up to €7.00 may be owed.*A refund or a chargeback was voided, so up to €20.00 may be owed/,
+  );
   await prepare("Refund again", {}, "Refund €7.00?");
 });
 
@@ -201,7 +238,9 @@ test("Change name does not overwrite a colleague's name, and outlasts a change o
   await warns("The item is now called Blue mug");
 
   // More changes than the office would wait for, as with an item that sells fast.
-  changes.push(...Array.from({ length: 20 }, (_, n) => () => v1(`${item}/adjustments/${n}`, { delta: 1, reason: "found" })));
+  changes.push(
+    ...Array.from({ length: 20 }, (_, n) => () => v1(`${item}/adjustments/${n}`, { delta: 1, reason: "found" })),
+  );
   await review({});
   await confirm();
   assert.equal((await v1(item)).name, "Red mug");
@@ -211,14 +250,17 @@ test("Change name does not overwrite a colleague's name, and outlasts a change o
 /** Confirms the open change, whose answer is lost, and waits until the office has stopped repeating it. */
 async function confirmWithoutAnswer(item) {
   let attempts = 0;
-  await page.route(`**/${item}`, (route) => (route.request().method() === "PUT" ? route.fulfill({ status: 403, body: "from a proxy" }) : route.fallback()));
+  await page.route(`**/${item}`, (route) =>
+    route.request().method() === "PUT" ? route.fulfill({ status: 403, body: "from a proxy" }) : route.fallback(),
+  );
   await loseAnswers(() => attempts++ === 0);
   await press(page, "Confirm");
   await shows(page, "dialog", "may or may not be recorded");
   await page.unrouteAll();
 }
 
-const outcome = () => page.locator("dialog[open]:not(:has(.loading)) :is(h2, .bad), #notice:not(:empty)").last().textContent();
+const outcome = () =>
+  page.locator("dialog[open]:not(:has(.loading)) :is(h2, .bad), #notice:not(:empty)").last().textContent();
 
 test("a change of an item whose answer was lost counts as recorded, and undoes no colleague's later change", async () => {
   for (const [index, [action, fields, colleague]] of [

@@ -31,7 +31,14 @@ export async function showStatement(page, type, id) {
 
 /** The rows of the statement without their times, with " | " between two cells. */
 export const statementRows = (page) =>
-  page.locator("#statement-rows tr").evaluateAll((all) => all.map((row) => [...row.cells].slice(1).map((cell) => cell.textContent).join(" | ")));
+  page.locator("#statement-rows tr").evaluateAll((all) =>
+    all.map((row) =>
+      [...row.cells]
+        .slice(1)
+        .map((cell) => cell.textContent)
+        .join(" | "),
+    ),
+  );
 
 export async function askForPods(page, pods) {
   await page.getByLabel("Number of pods").fill(String(pods));

@@ -13,7 +13,11 @@ before(async () => {
   shop = await openShop(PORT, [], { KASSA_CLUSTER_SHARDS: "2" }, null, ["--pods=1"]);
   [page, office] = [await shop.visit(), await shop.visit(`${POD}/office`, POD)];
   await send("PUT", "items/LAMP", { name: "Desk lamp", prices: { EUR: "44" }, locations: ["berlin", "york"] });
-  for (const [location, delta] of [["berlin", 1500], ["york", 7]]) await send("PUT", `items/LAMP/adjustments/${location}`, { delta, location, reason: "delivery" });
+  for (const [location, delta] of [
+    ["berlin", 1500],
+    ["york", 7],
+  ])
+    await send("PUT", `items/LAMP/adjustments/${location}`, { delta, location, reason: "delivery" });
 });
 after(() => shop.close());
 
@@ -53,14 +57,25 @@ test("a statement tells the wallet's part from the card's, and has whole reasons
   allSay([await inOffice("customers/ann")], ["Order paid Paid by card: €70.50 · Paid from wallet: €12.50", REASON]);
   for (const width of [320, 1280]) {
     await page.setViewportSize({ width, height: 900 });
-    assert.ok(await page.locator("#statement-rows td", { hasText: REASON }).evaluate((cell) => cell.scrollWidth <= cell.clientWidth), `at ${width} px`);
+    assert.ok(
+      await page
+        .locator("#statement-rows td", { hasText: REASON })
+        .evaluate((cell) => cell.scrollWidth <= cell.clientWidth),
+      `at ${width} px`,
+    );
   }
 });
 
 test("an order has its lines' discounts and locations, and the wallet's part", async () => {
   const ref = await sell("bob");
   const texts = [await lookUp(page, "order", ref), await inOffice(`orders/${ref}`)];
-  allSay(texts, ["berlin · 2 to pack", "−€5.00", "Subtotal €88.00 Discounts −€5.00", "Total €83.00", "Paid by card €70.50 Paid from wallet €12.50"]);
+  allSay(texts, [
+    "berlin · 2 to pack",
+    "−€5.00",
+    "Subtotal €88.00 Discounts −€5.00",
+    "Total €83.00",
+    "Paid by card €70.50 Paid from wallet €12.50",
+  ]);
   const found = await (await fetch(`${shop.url}/lookup/order/${ref}`)).json();
   assert.deepEqual(found.order, await send("GET", `orders/${ref}`));
 });
@@ -80,13 +95,22 @@ test("the release of an id that was never placed has no amount", async () => {
   await send("POST", "customers/gus/orders/never/release", {});
   await showStatement(page, "customer", "gus");
   assert.equal((await statementRows(page))[0], "never | Hold released | – | 5.00 | ");
-  assert.match(await lookUp(page, "order", "never", "gus"), /released before any purchase arrived.*History\nReleased /s);
+  assert.match(
+    await lookUp(page, "order", "never", "gus"),
+    /released before any purchase arrived.*History\nReleased /s,
+  );
 });
 
 test("an item's statement has the units of all its locations, and leads to theirs", async () => {
   await showStatement(page, "item", "LAMP");
-  assert.equal(await page.locator("#statement-note + *").textContent(), "On hand: 1,507. Each location has its own statement: 0 in Main stock, 1,500 in berlin, 7 in york.");
-  assert.deepEqual(await statementRows(page), [" | Item changed | – | – | Desk lamp · On sale · €44.00", " | Opening stock | – | 0 in Main stock | "]);
+  assert.equal(
+    await page.locator("#statement-note + *").textContent(),
+    "On hand: 1,507. Each location has its own statement: 0 in Main stock, 1,500 in berlin, 7 in york.",
+  );
+  assert.deepEqual(await statementRows(page), [
+    " | Item changed | – | – | Desk lamp · On sale · €44.00",
+    " | Opening stock | – | 0 in Main stock | ",
+  ]);
   await looksRight(page, "item-statement");
   await press(page, "york");
   await shows(page, "#statement-note", "LAMP/york");
@@ -99,7 +123,11 @@ test("the office shows an item's price changes whichever location is open", asyn
   await send("PUT", "items/RUG", { prices: { EUR: "65" } });
   await send("PUT", "items/RUG", { price: "70" });
   for (const tab of ["", "?location=york", "?location="]) {
-    assert.match(await inOffice(`items/RUG${tab}`), /Price changes and settings.*70\.00.*On sale · €65\.00.*On sale · €60\.00/s, tab);
+    assert.match(
+      await inOffice(`items/RUG${tab}`),
+      /Price changes and settings.*70\.00.*On sale · €65\.00.*On sale · €60\.00/s,
+      tab,
+    );
   }
   await looksRight(office, "office-price-changes");
 });
@@ -128,13 +156,21 @@ test("a chargeback is not called a refund, and a voided refund keeps its parts",
   await looksRight(office, "office-voids");
 
   // Without the entries, nothing tells a voided refund from a voided chargeback.
-  await page.route("**/customers/dan/entries?*", (route) => route.fulfill({ status: 503, json: { detail: "the pod is busy" } }), { times: 1 });
-  allSay([await lookUp(page, "order", ref)], ["Refund or chargeback of €20.00", "statement could not be read. The pod is busy."]);
+  await page.route(
+    "**/customers/dan/entries?*",
+    (route) => route.fulfill({ status: 503, json: { detail: "the pod is busy" } }),
+    { times: 1 },
+  );
+  allSay(
+    [await lookUp(page, "order", ref)],
+    ["Refund or chargeback of €20.00", "statement could not be read. The pod is busy."],
+  );
 });
 
 test("a ref or a cart is found whatever the customer's field holds", async () => {
   const ref = await sell("eve");
-  for (const customer of ["eve", "ann", "nobody"]) assert.match(await lookUp(page, "order", ref, customer), /^Order 1001 of customer eve\n/);
+  for (const customer of ["eve", "ann", "nobody"])
+    assert.match(await lookUp(page, "order", ref, customer), /^Order 1001 of customer eve\n/);
   const { order_id } = await (await fetch(`${POD}/orders/create/eve`, { method: "POST" })).json();
   assert.match(await lookUp(page, "order", order_id, "ann"), new RegExp(`^Cart ${order_id}\\n.*Customer\\neve`, "s"));
   assert.match(await lookUp(page, "order", "1002", "eve"), /There is no such order/);

@@ -22,7 +22,10 @@ export async function startUp(flags, options) {
   const up = spawn(KASSA, ["up", ...flags], { ...options, stdio: ["ignore", "pipe", "inherit"] });
   process.on("exit", () => up.kill());
   let url;
-  for await (const line of createInterface(up.stdout)) if ((url = line.match(/console +(\S+)/)?.[1])) break;
+  for await (const line of createInterface(up.stdout)) {
+    url = line.match(/console +(\S+)/)?.[1];
+    if (url) break;
+  }
   assert.ok(url, "`kassa up` prints the console's URL");
   const stop = () => up.kill() && once(up, "exit");
   return { up, url, stop };

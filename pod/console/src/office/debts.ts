@@ -6,7 +6,8 @@ import { AGAIN, amountLeft, possiblyOwed, refundedBeyondUnits, unrepaidVoids, va
 import { wasSettled } from "../shared/refund";
 
 /** The money that Refund again has paid. */
-export const repaidVoids = ({ refunds }: Order) => sum(refunds.filter(({ id, lines }) => id.includes(AGAIN) && !lines.length).map(({ amount }) => exact(amount)));
+export const repaidVoids = ({ refunds }: Order) =>
+  sum(refunds.filter(({ id, lines }) => id.includes(AGAIN) && !lines.length).map(({ amount }) => exact(amount)));
 
 /** The order as it is once this refund is voided. */
 export const afterVoid = (order: Order, refund: Refund): Order => ({
@@ -25,7 +26,8 @@ export function debtForUnits(order: Order): string | false {
   const [least, most] = [max(short - other, 0n), min(short, amountLeft(order))];
   if (!most) return false;
   const cause = `Units were cancelled or returned for ${show(short)} less than their value`;
-  if (least === most) return `${cause}. So ${show(most)} is owed to the customer, even after a won dispute, unless you meant to keep a part.`;
+  if (least === most)
+    return `${cause}. So ${show(most)} is owed to the customer, even after a won dispute, unless you meant to keep a part.`;
   return `${cause}. So up to ${show(most)} is owed to the customer, even after a won dispute, or ${show(least)} if the other ${show(other)} that has gone back was for these units.`;
 }
 
@@ -33,7 +35,10 @@ export function debtForUnits(order: Order): string | false {
 function areUnitsRepaid(order: Order) {
   const lastVoid = Math.max(...order.refunds.map(({ voided }) => (voided ? Date.parse(voided.time) : 0)));
   const short = shortfall(order);
-  return order.refunds.some(({ id, lines, amount, time }) => !lines.length && !id.includes(AGAIN) && exact(amount) === short && Date.parse(time) >= lastVoid);
+  return order.refunds.some(
+    ({ id, lines, amount, time }) =>
+      !lines.length && !id.includes(AGAIN) && exact(amount) === short && Date.parse(time) >= lastVoid,
+  );
 }
 
 /** What the order's page says while voided money is not refunded again. */
@@ -49,7 +54,8 @@ export function debtWarnings(order: Order, entries: Entry[]): (string | false)[]
     const isMorePossible = possiblyOwed(order) > shortfall(order);
     return [
       `${forUnits} Pay it with Refund, and choose no units.`,
-      isMorePossible && `If the voided money was no dispute's but a failed refund's, up to ${show(possiblyOwed(order))} may be owed in all.`,
+      isMorePossible &&
+        `If the voided money was no dispute's but a failed refund's, up to ${show(possiblyOwed(order))} may be owed in all.`,
     ];
   }
   return [
@@ -57,6 +63,7 @@ export function debtWarnings(order: Order, entries: Entry[]): (string | false)[]
     settled &&
       "Money that the provider had given back was voided. If you won a dispute, nothing is owed. " +
         `If a refund in the provider's dashboard failed, use Refund to pay up to ${settled}.`,
-    unknown && `A refund or a chargeback was voided, so up to ${unknown} may be owed to the customer. Check with the provider. If a refund failed, use Refund.`,
+    unknown &&
+      `A refund or a chargeback was voided, so up to ${unknown} may be owed to the customer. Check with the provider. If a refund failed, use Refund.`,
   ];
 }

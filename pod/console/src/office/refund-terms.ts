@@ -2,7 +2,16 @@
 
 import type { Order } from "kassa-client";
 import { exact, min, money } from "../shared/amounts";
-import { amountLeft, hasSeveralTaxRates, type LineUnits, needsAmount, priceRefund, taxLeft, unitsValue, unshippedUnits } from "../shared/pricing";
+import {
+  amountLeft,
+  hasSeveralTaxRates,
+  type LineUnits,
+  needsAmount,
+  priceRefund,
+  taxLeft,
+  unitsValue,
+  unshippedUnits,
+} from "../shared/pricing";
 import { WrongEntry } from "./wrong-entry";
 
 /** A refund as the user has entered it. */
@@ -64,10 +73,14 @@ export function checkTerms(order: Order, terms: Terms): CheckedTerms {
   const taxMax = min(amount, taxLeft(order));
   if (unshipped && !lines.length) throw new Error("Choose at least one unit to cancel.");
   if (!amount && !lines.length) throw new Error("Choose the units that came back, or enter an amount.");
-  if (terms.asksForAmount) throw new WrongEntry("amount", "Enter the amount that is still owed for these units, which may be 0.");
+  if (terms.asksForAmount)
+    throw new WrongEntry("amount", "Enter the amount that is still owed for these units, which may be 0.");
   if (amount > amountLeft(order)) throw new WrongEntry("amount", `Only ${show(amountLeft(order))} is left to refund.`);
   if (tax === undefined) {
-    throw new WrongEntry("tax", "This order has several tax rates. Choose the lines that the amount is for, or enter its tax.");
+    throw new WrongEntry(
+      "tax",
+      "This order has several tax rates. Choose the lines that the amount is for, or enter its tax.",
+    );
   }
   if (tax > taxMax) throw new WrongEntry("tax", `This refund can include at most ${show(taxMax)} of tax.`);
   return { ...terms, tax };

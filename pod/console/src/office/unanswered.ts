@@ -1,7 +1,16 @@
 // The unanswered writes of this tab and of the others. A write is stored with its id before the first attempt, and stays stored until
 // kassa has carried it out or refused it, or the user discards it. Sign out ends those of all tabs, so it has to know of them.
 
-import type { Item, ItemSettings, NewRefund, NewShipment, NewVoid, StockAdjustment, Tracking, WalletAdjustment } from "kassa-client";
+import type {
+  Item,
+  ItemSettings,
+  NewRefund,
+  NewShipment,
+  NewVoid,
+  StockAdjustment,
+  Tracking,
+  WalletAdjustment,
+} from "kassa-client";
 import { BASE } from "./addresses";
 
 const PENDING_KEY = `write to ${BASE}`;
@@ -43,7 +52,8 @@ export interface Pending extends Write {
 }
 
 /** `crypto.randomUUID` is missing on pages that come over plain HTTP. */
-export const newId = () => `office-${Array.from(crypto.getRandomValues(new Uint8Array(12)), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+export const newId = () =>
+  `office-${Array.from(crypto.getRandomValues(new Uint8Array(12)), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 
 export const pendingWrite = (): Pending | null => JSON.parse(sessionStorage.getItem(PENDING_KEY) ?? "null");
 

@@ -63,7 +63,12 @@ export function entryDetails(entry: Entry) {
   const { kind, item, price, reason, shipment_reference } = entry;
   if (item) {
     const prices = Object.entries(item.prices).map(([currency, price]) => money(price, currency));
-    return present(item.name && isolate(item.name), item.for_sale ? "On sale" : "Off sale", ...prices, item.has_price && money(price!, null));
+    return present(
+      item.name && isolate(item.name),
+      item.for_sale ? "On sale" : "Off sale",
+      ...prices,
+      item.has_price && money(price!, null),
+    );
   }
   if (kind === "item.repriced") return [money(price!, null)];
   return kind.endsWith(".opened") ? [] : present(...partsOfAmount(entry), isolate(reason ?? shipment_reference ?? ""));
@@ -76,11 +81,14 @@ function partsOfAmount(entry: Entry) {
   if (kind === "order.refund_voided") return describeVoidedParts(entry, currency);
   if (entry.refund) return describeParts(entry, currency, false);
   const state = STATES[kind];
-  return state ? paymentParts(state, { external_amount, wallet_amount }, currency).map(([name, amount]) => `${name}: ${amount}`) : [];
+  return state
+    ? paymentParts(state, { external_amount, wallet_amount }, currency).map(([name, amount]) => `${name}: ${amount}`)
+    : [];
 }
 
 /** An entry without any money, such as the release of an id that was never placed, says nothing about the shop's currency. */
-const hasMoney = ({ currency, amount, delta, balance }: Entry) => !!currency || [amount, delta, balance].some(isAboveZero);
+const hasMoney = ({ currency, amount, delta, balance }: Entry) =>
+  !!currency || [amount, delta, balance].some(isAboveZero);
 
 /** The total of an order or a cart, or the sum that is refunded or voided. A shipment moves no money. */
 export function entryAmount({ kind, order, shipment, amount, currency, currency_amount }: Entry) {
@@ -89,7 +97,8 @@ export function entryAmount({ kind, order, shipment, amount, currency, currency_
 }
 
 /** Money in a customer's entry, and otherwise units. */
-const quantity = (entry: Entry, size: string) => (entry.account?.type === "customer" ? money(size, entry.currency) : count(BigInt(size)));
+const quantity = (entry: Entry, size: string) =>
+  entry.account?.type === "customer" ? money(size, entry.currency) : count(BigInt(size));
 
 /** The change of the wallet or of the units on hand, with its sign. Nothing for zero. */
 export function entryChange(entry: Entry) {

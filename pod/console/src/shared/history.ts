@@ -30,12 +30,17 @@ export interface Style {
 }
 
 /** The entry of each version after the order's first. Only entries name actors, and steps such as an expiry. */
-export async function laterEntries({ ref, version }: Order, read: (paging: { cursor: string | null; limit: number }) => Promise<Page<Entry>>) {
+export async function laterEntries(
+  { ref, version }: Order,
+  read: (paging: { cursor: string | null; limit: number }) => Promise<Page<Entry>>,
+) {
   const entries: Entry[] = [];
   let cursor: string | null = null;
   for (let pages = 0; entries.length < version - 1 && pages < STATEMENT_PAGES_MAX; pages++) {
     const page = await read({ cursor, limit: STATEMENT_PAGE_SIZE });
-    entries.push(...page.data.filter(({ order }) => order?.ref === ref && order.version > 1 && order.version <= version));
+    entries.push(
+      ...page.data.filter(({ order }) => order?.ref === ref && order.version > 1 && order.version <= version),
+    );
     if (!page.has_more) break;
     cursor = page.cursor;
   }
@@ -44,7 +49,8 @@ export async function laterEntries({ ref, version }: Order, read: (paging: { cur
 
 /** Says what the steps lack, if anything. */
 export const missingSteps = (order: Order, entries: Entry[]) =>
-  entries.length < order.version - 1 && "Some changes, or who made them, are too far back in the customer's statement to show.";
+  entries.length < order.version - 1 &&
+  "Some changes, or who made them, are too far back in the customer's statement to show.";
 
 /** Oldest first. */
 export function stepsOf(order: Order, entries: Entry[], style: Style) {
@@ -63,7 +69,8 @@ export function stepsOf(order: Order, entries: Entry[], style: Style) {
 
 type NameUnits = (lines: LineUnits[], most?: number) => string[];
 
-const shipmentActor = (entries: Entry[], id: string, kind: string) => entries.find((entry) => entry.shipment === id && entry.kind === kind)?.actor;
+const shipmentActor = (entries: Entry[], id: string, kind: string) =>
+  entries.find((entry) => entry.shipment === id && entry.kind === kind)?.actor;
 
 const shipmentStep = (shipment: Shipment, entries: Entry[], name: NameUnits): Step => ({
   time: shipment.time,
@@ -85,7 +92,8 @@ const voidedShipmentSteps = ({ voided, ...shipment }: VoidedShipment, entries: E
 
 /** The titles of a refund and of its void. */
 function refundTitles(settled: boolean | undefined, amount: string): [string, string] {
-  if (settled === undefined) return [`Refund or chargeback of ${amount}`, `Voided the refund or chargeback of ${amount}`];
+  if (settled === undefined)
+    return [`Refund or chargeback of ${amount}`, `Voided the refund or chargeback of ${amount}`];
   if (settled) return [`${SETTLED} of ${amount}`, `Voided the ${SETTLED.toLowerCase()} of ${amount}`];
   return [`Refunded ${amount}`, `Voided the refund of ${amount}`];
 }
@@ -93,7 +101,8 @@ function refundTitles(settled: boolean | undefined, amount: string): [string, st
 function refundSteps(order: Order, refund: Refund, entries: Entry[], name: NameUnits): Step[] {
   const [{ voided }, { amount, tax }, parts] = [refund, refund.voided ?? refund, partsOf(order, refund, entries) ?? {}];
   const show = (amount: string) => money(amount, order.currency);
-  const actor = (isVoid: boolean) => entries.find((entry) => entry.refund === refund.id && (entry.kind === "order.refund_voided") === isVoid)?.actor;
+  const actor = (isVoid: boolean) =>
+    entries.find((entry) => entry.refund === refund.id && (entry.kind === "order.refund_voided") === isVoid)?.actor;
   const [title, voidTitle] = refundTitles(wasSettled(order, refund, entries), show(amount));
   const step = {
     time: refund.time,
@@ -122,18 +131,29 @@ function refundSteps(order: Order, refund: Refund, entries: Entry[], name: NameU
 function restocking(order: Order, { lines }: Refund, name: NameUnits) {
   const stock = lines.filter(({ line }) => order.lines[line]!.stock);
   const [restocked, others] = [stock.filter(({ restock }) => restock), stock.filter(({ restock }) => !restock)];
-  if (restocked.length && others.length) return [`Back on sale: ${name(restocked).join(", ")}`, `Not back on sale: ${name(others).join(", ")}`];
+  if (restocked.length && others.length)
+    return [`Back on sale: ${name(restocked).join(", ")}`, `Not back on sale: ${name(others).join(", ")}`];
   return stock.length ? [restocked.length ? "The units went back on sale" : "The units did not go back on sale"] : [];
 }
 
 /** A step that the order itself does not show. */
-function entryStep(order: Order, { kind, time, actor, expires_at, shipment_reference }: Entry, { showTime }: Style): Step | null {
+function entryStep(
+  order: Order,
+  { kind, time, actor, expires_at, shipment_reference }: Entry,
+  { showTime }: Style,
+): Step | null {
   switch (kind) {
-    case "order.extended": return { time, title: "Hold extended", details: [`Until ${showTime(expires_at!)}`] };
-    case "order.released": return { time, title: order.replaced_by ? `Replaced by order ${isolate(order.replaced_by)}` : "Hold released" };
-    case "order.expired": return { time, title: "Hold expired" };
-    case "order.paid": return order.paid_at ? null : { time, title: "Paid" };
-    case "order.shipment_tracked": return { time, title: "Added a tracking number", actor, details: present(shipment_reference).map(isolate) };
-    default: return null;
+    case "order.extended":
+      return { time, title: "Hold extended", details: [`Until ${showTime(expires_at!)}`] };
+    case "order.released":
+      return { time, title: order.replaced_by ? `Replaced by order ${isolate(order.replaced_by)}` : "Hold released" };
+    case "order.expired":
+      return { time, title: "Hold expired" };
+    case "order.paid":
+      return order.paid_at ? null : { time, title: "Paid" };
+    case "order.shipment_tracked":
+      return { time, title: "Added a tracking number", actor, details: present(shipment_reference).map(isolate) };
+    default:
+      return null;
   }
 }

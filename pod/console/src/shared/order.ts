@@ -26,7 +26,8 @@ const STATUSES: Record<string, [string, Tone]> = {
 const settledSum = ({ refunds }: Order) => sum(refunds.map(({ settled_amount = "0" }) => exact(settled_amount)));
 
 function refundStatus(order: Order) {
-  const [full, partial] = settledSum(order) === exact(order.refunded) ? [GIVEN_BACK, "Partly given back"] : ["Refunded", "Partly refunded"];
+  const [full, partial] =
+    settledSum(order) === exact(order.refunded) ? [GIVEN_BACK, "Partly given back"] : ["Refunded", "Partly refunded"];
   return isRefundedInFull(order) ? full : partial;
 }
 
@@ -47,11 +48,21 @@ export const NEVER_PLACED = "The order was released before any purchase arrived.
 /** Where a line's units were taken, and what has become of them. */
 export function lineNotes(order: Order, line: OrderLine) {
   // kassa goes on counting the units of a voided refund as refunded.
-  const voidedReturns = possiblyOwed(order) ? unrepaidVoids(order).flatMap((refund) => (refund.unshipped ? [] : refund.lines)) : [];
+  const voidedReturns = possiblyOwed(order)
+    ? unrepaidVoids(order).flatMap((refund) => (refund.unshipped ? [] : refund.lines))
+    : [];
   const returned = totalQuantity(voidedReturns.filter((units) => order.lines[units.line] === line));
   const refunded = line.refunded - line.cancelled - returned;
-  const units = { "to pack": unitsToShip(order, line), shipped: line.shipped, cancelled: line.cancelled, refunded, "returned (refund voided)": returned };
-  const progress = Object.entries(units).filter(([, number]) => number).map(([state, number]) => `${count(number)} ${state}`);
+  const units = {
+    "to pack": unitsToShip(order, line),
+    shipped: line.shipped,
+    cancelled: line.cancelled,
+    refunded,
+    "returned (refund voided)": returned,
+  };
+  const progress = Object.entries(units)
+    .filter(([, number]) => number)
+    .map(([state, number]) => `${count(number)} ${state}`);
   return present(isolate(line.location ?? ""), progress.join(", "));
 }
 
@@ -106,4 +117,5 @@ export const paymentOf = (order: Order, showTime: (time: string) => string) =>
     order.expires_at && ["Held until", showTime(order.expires_at)],
   );
 
-export const metadataOf = (order: Order) => Object.entries(order.metadata).map(([key, value]): Term => [isolate(key), isolate(value)]);
+export const metadataOf = (order: Order) =>
+  Object.entries(order.metadata).map(([key, value]): Term => [isolate(key), isolate(value)]);

@@ -16,7 +16,8 @@ export type LineUnits = Pick<RefundedLine, "line" | "quantity">;
 /** How an amount is split between the customer's wallet and the payment provider. */
 export type Split = Pick<Order, "wallet_amount" | "external_amount">;
 
-export const unitsToShip = (order: Order, line: OrderLine) => (order.fulfilment && line.stock ? line.quantity - line.shipped - line.cancelled : 0);
+export const unitsToShip = (order: Order, line: OrderLine) =>
+  order.fulfilment && line.stock ? line.quantity - line.shipped - line.cancelled : 0;
 
 /** The units that are left to ship, once the `cancelled` ones are gone. */
 export function unshippedUnits(order: Order, cancelled: LineUnits[] = []): LineUnits[] {
@@ -25,7 +26,8 @@ export function unshippedUnits(order: Order, cancelled: LineUnits[] = []): LineU
   return rest.filter(({ quantity }) => quantity > 0);
 }
 
-export const unitsToReturn = (order: Order, line: OrderLine) => line.quantity - line.refunded - unitsToShip(order, line);
+export const unitsToReturn = (order: Order, line: OrderLine) =>
+  line.quantity - line.refunded - unitsToShip(order, line);
 
 export const amountLeft = (order: Order) => exact(order.total) - exact(order.refunded);
 
@@ -42,7 +44,9 @@ const upTo = (order: Order, line: OrderLine, field: "total" | "tax", units: numb
 /** The total or the tax of the units that are refunded once `units` are too. */
 function refundedWith(order: Order, units: LineUnits[], field: "total" | "tax") {
   const added = new Map(units.map(({ line, quantity }) => [line, quantity]));
-  const value = sum(order.lines.map((line, index) => upTo(order, line, field, line.refunded + (added.get(index) ?? 0))));
+  const value = sum(
+    order.lines.map((line, index) => upTo(order, line, field, line.refunded + (added.get(index) ?? 0))),
+  );
   return hasUnsharedDiscount(order) ? discounted(order, value) : value;
 }
 
@@ -58,7 +62,8 @@ function discounted({ total, lines }: Order, value: bigint) {
 }
 
 /** What the customer has paid for these units. */
-export const unitsValue = (order: Order, units: LineUnits[]) => refundedWith(order, units, "total") - refundedWith(order, [], "total");
+export const unitsValue = (order: Order, units: LineUnits[]) =>
+  refundedWith(order, units, "total") - refundedWith(order, [], "total");
 
 /** Each refund, with its units' `value` and their part of the lines' totals. The two differ only by an unshared discount. */
 export function valuedRefunds(order: Order) {
@@ -72,18 +77,27 @@ export function valuedRefunds(order: Order) {
       linesTotal += upTo(order, order.lines[line]!, "total", refunded[line]!);
     }
     value = hasUnsharedDiscount(order) ? discounted(order, linesTotal) : linesTotal;
-    return { refund, amount: exact(refund.amount), value: value - before.value, linesTotal: linesTotal - before.linesTotal };
+    return {
+      refund,
+      amount: exact(refund.amount),
+      value: value - before.value,
+      linesTotal: linesTotal - before.linesTotal,
+    };
   });
 }
 
 /** The money of standing refunds above their units' value. A refund without lines counts in full. */
-export const refundedBeyondUnits = (order: Order) => sum(valuedRefunds(order).map(({ amount, value }) => max(amount - value, 0n)));
+export const refundedBeyondUnits = (order: Order) =>
+  sum(valuedRefunds(order).map(({ amount, value }) => max(amount - value, 0n)));
 
 /** The amount of a refund of these units, unless the user has `named` one, and the tax in that amount. */
 export function priceRefund(order: Order, units: LineUnits[], named?: bigint) {
   const left = amountLeft(order);
   const amount = named ?? min(unitsValue(order, units), left);
-  const tax = named === undefined ? refundedWith(order, units, "tax") - refundedWith(order, [], "tax") : share(order, named, ...taxRatio(order, units));
+  const tax =
+    named === undefined
+      ? refundedWith(order, units, "tax") - refundedWith(order, [], "tax")
+      : share(order, named, ...taxRatio(order, units));
   // No more tax may be left than money.
   return { amount, tax: min(max(tax, taxLeft(order) - (left - amount)), amount, taxLeft(order)) };
 }
@@ -103,13 +117,18 @@ function taxRatio(order: Order, units: LineUnits[]): [tax: bigint, value: bigint
 
 /** Whether the lines' tax rates differ by more than a coin's rounding of each tax explains. */
 export function hasSeveralTaxRates({ lines, currency }: Order) {
-  const rates = lines.map((line) => ({ tax: exact(line.tax), total: exact(line.total) })).filter(({ total }) => total > 0n);
+  const rates = lines
+    .map((line) => ({ tax: exact(line.tax), total: exact(line.total) }))
+    .filter(({ total }) => total > 0n);
   // Rounding distorts the rate of the largest line least.
   const [largest] = rates.toSorted((a, b) => Number(b.total - a.total));
-  return !!largest && rates.some(({ tax, total }) => {
-    const difference = tax * largest.total - largest.tax * total;
-    return max(difference, -difference) > coin(currency) * (largest.total + total);
-  });
+  return (
+    !!largest &&
+    rates.some(({ tax, total }) => {
+      const difference = tax * largest.total - largest.tax * total;
+      return max(difference, -difference) > coin(currency) * (largest.total + total);
+    })
+  );
 }
 
 /** The voided refunds that no refund of the same amount, without units, has followed. Any other refund may be for something else. */
@@ -117,7 +136,9 @@ export function unrepaidVoids({ refunds }: Order) {
   const unrepaid: Refund[] = [];
   for (const refund of refunds) {
     const { amount } = refund.voided ?? refund;
-    const repaid = unrepaid.findIndex(({ voided }) => voided!.amount === amount && Date.parse(voided!.time) <= Date.parse(refund.time));
+    const repaid = unrepaid.findIndex(
+      ({ voided }) => voided!.amount === amount && Date.parse(voided!.time) <= Date.parse(refund.time),
+    );
     if (repaid >= 0 && !refund.lines.length) unrepaid.splice(repaid, 1);
     if (refund.voided) unrepaid.push(refund);
   }
@@ -125,19 +146,23 @@ export function unrepaidVoids({ refunds }: Order) {
 }
 
 /** The most that voids can have left unpaid. kassa cannot tell a failed refund, which is owed, from a won dispute. */
-export const possiblyOwed = (order: Order) => min(sum(unrepaidVoids(order).map(({ voided }) => exact(voided!.amount))), amountLeft(order));
+export const possiblyOwed = (order: Order) =>
+  min(sum(unrepaidVoids(order).map(({ voided }) => exact(voided!.amount))), amountLeft(order));
 
 export const isRefundedInFull = (order: Order) => order.refunded !== "0" && !amountLeft(order);
 
 /** The money that was refunded without units, or beyond the value of the refunded units. */
 export function refundedByAmount(order: Order) {
-  const withoutUnits = sum(order.refunds.filter(({ id, lines }) => !lines.length && !id.includes(AGAIN)).map((refund) => exact(refund.amount)));
+  const withoutUnits = sum(
+    order.refunds.filter(({ id, lines }) => !lines.length && !id.includes(AGAIN)).map((refund) => exact(refund.amount)),
+  );
   return max(withoutUnits, exact(order.refunded) - refundedWith(order, [], "total"));
 }
 
 /** Whether the order has unrefunded units besides these. */
 const leavesUnits = (order: Order, units: LineUnits[]) =>
-  sum(units.map(({ quantity }) => BigInt(quantity))) < sum(order.lines.map((line) => BigInt(line.quantity - line.refunded)));
+  sum(units.map(({ quantity }) => BigInt(quantity))) <
+  sum(order.lines.map((line) => BigInt(line.quantity - line.refunded)));
 
 /** Whether a refund of these units has no default amount. This is kassa's rule for `amount_needed`, in pod/api/src/v1/checks/refunds.rs. */
 export function needsAmount(order: Order, units: LineUnits[]) {
@@ -145,7 +170,9 @@ export function needsAmount(order: Order, units: LineUnits[]) {
   const whole = sum(order.lines.map((line) => exact(line.total)));
   // kassa does not round an unshared discount, so 3.33 is short of a third of 10.
   const exactValue = (linesTotal: bigint) => (whole ? (linesTotal * exact(order.total)) / whole : 0n);
-  const hasShortRefund = valuedRefunds(order).some(({ refund, amount, linesTotal }) => refund.lines.length > 0 && (refund.voided || amount < exactValue(linesTotal)));
+  const hasShortRefund = valuedRefunds(order).some(
+    ({ refund, amount, linesTotal }) => refund.lines.length > 0 && (refund.voided || amount < exactValue(linesTotal)),
+  );
   return isInDoubt && (leavesUnits(order, units) || hasShortRefund);
 }
 

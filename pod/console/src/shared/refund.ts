@@ -26,9 +26,14 @@ export function wasSettled(order: Order, refund: Refund, entries: Entry[]) {
 }
 
 /** Nothing asks for money to be paid that is voided. */
-export const describeParts = ({ external_amount, wallet_amount, settled_amount }: Parts, currency: Currency, isVoided: boolean) =>
+export const describeParts = (
+  { external_amount, wallet_amount, settled_amount }: Parts,
+  currency: Currency,
+  isVoided: boolean,
+) =>
   present(
-    isAboveZero(external_amount) && `${money(external_amount, currency)} ${isVoided ? "was " : ""}for the shop's program to pay to the card`,
+    isAboveZero(external_amount) &&
+      `${money(external_amount, currency)} ${isVoided ? "was " : ""}for the shop's program to pay to the card`,
     isAboveZero(wallet_amount) && `${money(wallet_amount, currency)} to the wallet`,
     isAboveZero(settled_amount) && "Already given back by the provider",
   );

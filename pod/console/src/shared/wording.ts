@@ -21,8 +21,15 @@ export const totalQuantity = (lines: LineUnits[]) => lines.reduce((units, line) 
 export const unitCount = (lines: LineUnits[]) => plural(totalQuantity(lines), "unit");
 
 /** A text for each of the first lines, such as "2 × Red mug (MUG-1)", and one for the rest. */
-export function nameUnits(order: Order, lines: LineUnits[], itemName: (line: OrderLine) => string, most = LINES_NAMED_MAX) {
-  const named = lines.slice(0, most).map(({ line, quantity }) => `${count(quantity)}\u00a0×\u00a0${itemName(order.lines[line]!)}`);
+export function nameUnits(
+  order: Order,
+  lines: LineUnits[],
+  itemName: (line: OrderLine) => string,
+  most = LINES_NAMED_MAX,
+) {
+  const named = lines
+    .slice(0, most)
+    .map(({ line, quantity }) => `${count(quantity)}\u00a0×\u00a0${itemName(order.lines[line]!)}`);
   return lines.length > most ? [...named, `and ${plural(lines.length - most, "more line")}`] : named;
 }
 
@@ -46,9 +53,16 @@ export function locationsByUse(item: Item) {
 }
 
 /** The sum of the locations can be too large for a number. */
-export const totalUnits = (item: Item, kind: keyof Location) => sum(locationsOf(item).map(([, units]) => BigInt(units[kind])));
+export const totalUnits = (item: Item, kind: keyof Location) =>
+  sum(locationsOf(item).map(([, units]) => BigInt(units[kind])));
 
-export const UNITS: [title: string, kind: keyof Location][] = [["Available", "available"], ["In checkout", "reserved"], ["Held", "held"], ["To pack", "committed"], ["On hand", "on_hand"]];
+export const UNITS: [title: string, kind: keyof Location][] = [
+  ["Available", "available"],
+  ["In checkout", "reserved"],
+  ["Held", "held"],
+  ["To pack", "committed"],
+  ["On hand", "on_hand"],
+];
 
 export function pricesOf(item: Item) {
   const prices = new Map<Currency, string>(Object.entries(item.prices));

@@ -22,7 +22,8 @@ export interface AmountFields {
 
 export function amountFields(order: Order, isAmountRequired: boolean): AmountFields {
   const [amount, tax, lines] = [amountInput(isAmountRequired, "amount"), amountInput(false, "tax"), lineChoice(order)];
-  const parse = (control: HTMLInputElement) => readEntry(control, (typed) => (typed.trim() ? parseAmount(typed, order.currency) : undefined));
+  const parse = (control: HTMLInputElement) =>
+    readEntry(control, (typed) => (typed.trim() ? parseAmount(typed, order.currency) : undefined));
   return {
     amount,
     tax,

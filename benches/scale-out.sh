@@ -6,8 +6,8 @@
 . "$(dirname "$0")/../tests/faults/lib.sh"
 percent=${PERCENT:-11}
 CLIENTS_A_POD=64
-# A pod that has used up its share stands still for the rest of this period, so the period is short.
-PERIOD_US=10000
+# A pod that has used up its share stands still for the rest of this period, so the period is short. Linux takes no quota below 1 ms.
+PERIOD_US=$((percent < 10 ? 100000 / percent + 100 : 10000))
 # The rate leaves out the first seconds under the limit, in which leaders move and each pod traces a burst of slow requests.
 SETTLING_S=4
 MEASURED_S=4
@@ -83,12 +83,17 @@ for _ in $(seq "${ROUNDS:-10}"); do
   done
 done
 
-jq -s 'def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
+jq -s --argjson cores "$(nproc)" --argjson percent "$percent" 'def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
   group_by(.pods) | map({pods: .[0].pods, per_second: (map(.per_second) | median), lowest: (map(.per_second) | min),
     highest: (map(.per_second) | max), used: (map(.used) | median), idle_cores: (map(.idle_cores) | median),
     frames: (map(.frames) | median), syncs: (map(.syncs) | median)})
-  | (.[0].per_second / .[0].pods) as $each | {sizes: map(.of_linear = .per_second / .pods / $each)}' "$work/runs" >"$work/run.json"
+  | (.[0].per_second / .[0].pods) as $each
+  | {sizes: map(.of_linear = .per_second / .pods / $each | .cores_left = $cores - .pods * .used * $percent / 100
+    | .cores_for_linear = (.cores_left - .idle_cores) / .of_linear)}' "$work/runs" >"$work/run.json"
 printf '%4s %12s %18s %10s %11s %11s %12s %11s\n' pods purchases/s 'lowest to highest' 'of linear' 'share used' 'idle cores' 'frames each' 'syncs each'
 jq -r '.sizes[] | [.pods, .per_second, .lowest, .highest, .of_linear, .used, .idle_cores, .frames, .syncs] | @tsv' "$work/run.json" |
   awk '{ printf "%4d %12.0f %9.0f to %5.0f %10.2f %11.2f %11.2f %12.2f %11.2f\n", $1, $2, $3, $4, $5, $6, $7, $8, $9 }'
+# The clients and nginx use what neither the pods nor the fillers do. If they need over four fifths of what is left, requests queue there.
+jq -r '.sizes[] | select(.cores_for_linear > 0.8 * .cores_left) | [.pods, .cores_for_linear, .cores_left] | @tsv' "$work/run.json" |
+  awk '{ printf "%d pods: linear growth needs %.2f cores for the clients and nginx, and %.2f are left. This row measures the machine: lower PERCENT.\n", $1, $2, $3 }'
 [ -z "${PICTURE:-}" ] || "$(dirname "$0")/plot.py" "$work" "$PICTURE"

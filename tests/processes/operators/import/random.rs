@@ -1,7 +1,7 @@
 //! Random files against random shops, which must all keep the import's rules.
 
 use super::Shop;
-use kassa_testkit::{good, is_long_run};
+use kassa_testkit::{eventually, good, is_long_run};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
@@ -184,14 +184,14 @@ impl Case<'_> {
     fn run(&mut self, size: usize) -> String {
         let shop = self.shop;
         let mut items = Vec::from_iter((0..size).map(|number| self.stock_item(number)));
+        // A hold is answered while its units are still `reserved`, and the dry run is true only on a quiet cluster.
+        for item in &items {
+            eventually("the units are held", || !has_reserved_units(&find(shop, item)));
+        }
         let (file, written) = (self.file(&mut items), shop.now());
         shop.write_file(&file, written);
         items.iter_mut().for_each(|item| self.trade(item));
-        let look = || {
-            Vec::from_iter(
-                items.iter().map(|item| shop.json(&format!("items?id={}", item.sku))["data"][0].clone()),
-            )
-        };
+        let look = || Vec::from_iter(items.iter().map(|item| find(shop, item)));
         let (name, before) = (format!("{} --skip-bad-rows{}", self.id, self.flags), look());
         let (foreseen_code, printed, foreseen) =
             shop.import_file(shop.port(), &format!("{name} --dry-run --print"));
@@ -271,6 +271,16 @@ impl Case<'_> {
         }
         assert!(is_asked || !is_put_on_sale, "a recall has ended: {context}");
     }
+}
+
+/// `null` if the item does not exist.
+fn find(shop: &Shop, item: &Item) -> Value {
+    shop.json(&format!("items?id={}", item.sku))["data"][0].clone()
+}
+
+fn has_reserved_units(item: &Value) -> bool {
+    let named = LOCATIONS.iter().map(|location| &item["locations"][location]);
+    named.chain([item]).any(|units| units["reserved"].as_u64() > Some(0))
 }
 
 /// `None` if the item or the location does not exist.

@@ -39,6 +39,22 @@ fn a_count_that_is_older_than_a_sale_may_lower_and_the_advice_makes_it_exact() {
     assert_eq!((code, shop.counts()), (0, ["4", "3", "1", "9"].map(str::to_owned)), "{said}");
 }
 
+/// Unlike a capture, a paid purchase is answered while its units are still `reserved`.
+#[test]
+fn a_purchase_that_was_answered_just_before_the_import_counts() {
+    let shop = Shop::start();
+    for (number, flag) in ["", " --dry-run"].repeat(3).into_iter().enumerate() {
+        let sku = format!("LAMP-{number}");
+        shop.accepts("opening", &format!("sku,price,stock\n{sku},1,5\n"));
+        shop.write_file(format!("sku,stock\n{sku},5\n"), shop.now());
+        let order = format!(r#"{{"lines": [{{"sku": "{sku}", "quantity": 5}}], "payment": "external"}}"#);
+        shop.put(&format!("customers/buyer/orders/{number}"), &order);
+        let (code, _, said) = shop.import_file(shop.port(), &format!("count{flag}"));
+        assert!(code == 1 && said.contains("was sold"), "{said}");
+        assert_eq!(shop.get(&format!("items/{sku}"), "available"), "0");
+    }
+}
+
 #[test]
 fn a_count_that_lowers_does_not_raise_after_further_sales() {
     let shop = Shop::with_sales_after_the_file();

@@ -99,7 +99,7 @@ impl<'a> Planner<'a> {
             // Adjustments are also looked up between the writes, when it is too late to find that a proxy decodes slashes.
             client.adjustment(header.kind, "a/b", "c").await?;
         }
-        let mut has_ignored_locations = false;
+        let (mut has_ignored_locations, catalog) = (false, OnceCell::new());
         if !table.locations.is_empty() && !name.is_empty() {
             let has_named_units = |row: &Row| row.location.is_some() && row.count() > Some(0);
             let counted = table.rows_by_id().filter(|rows| rows.iter().flatten().any(has_named_units));
@@ -108,11 +108,12 @@ impl<'a> Planner<'a> {
                 has_ignored_locations |= unnamed.is_some_and(|it| it.balance != "0");
             }
         }
+        // A purchase is answered about 50 ms before the feed and its items' counts show it.
+        tokio::time::sleep(std::time::Duration::from_millis(if header.has_counts() { 200 } else { 0 })).await;
         let sales = match table.time_of_plain_counts().filter(|_| counted_at.is_none()) {
             Some(time) => Sales::since(client, time, level).await?,
             None => Sales::default(),
         };
-        let catalog = OnceCell::new();
         Ok(Self { client, table, level, name, counted_at, sales, sample, catalog, has_ignored_locations })
     }
 

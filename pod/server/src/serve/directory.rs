@@ -9,8 +9,7 @@ use kassa_node::log::Logged;
 use kassa_runtime::stores::{Stores, directories};
 use kassa_storage::{OpenError, junk_files};
 use kassa_terminal::fail;
-use rustix::fs::{FlockOperation, flock};
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::io::ErrorKind;
 use std::time::Duration;
 
@@ -31,12 +30,11 @@ impl OpenDirectory {
         let io = |error: std::io::Error| advice::of_io(data, &error);
         kassa_storage::durable::create_private_dir(data).map_err(io)?;
         let lock = File::open(data).map_err(io)?;
-        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
-            if error == rustix::io::Errno::WOULDBLOCK {
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => {
                 fail::impossible(format!("{shown} is in use by another process: stop that one first"))
-            } else {
-                io(error.into())
             }
+            TryLockError::Error(error) => io(error),
         })?;
         // `Identity::load` would take a store that cannot be listed for an empty one.
         for store in directories(data) {

@@ -9,7 +9,6 @@ use anyhow::Context;
 use kassa_storage::durable;
 use kassa_terminal::fail;
 use parking_lot::{Mutex, MutexGuard};
-use rustix::fs::{FlockOperation, flock};
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -178,7 +177,7 @@ pub(super) fn in_use() -> MutexGuard<'static, BTreeSet<PathBuf>> {
 
 pub(super) fn lock(dir: &Path) -> io::Result<File> {
     let lock = File::open(dir)?;
-    flock(&lock, FlockOperation::NonBlockingLockExclusive)?;
+    lock.try_lock()?;
     Ok(lock)
 }
 

@@ -1,5 +1,5 @@
 # One static binary and nothing else. `docker build -t kassa:0.10.0 .`
-ARG BUILD_IMAGE=rust:1.100-slim-bookworm
+ARG BUILD_IMAGE=rust:1.100-slim-trixie
 ARG RUN_IMAGE=scratch
 
 # `.ci/release` replaces this stage with a folder that has the same /out, with the binary of its archive.

@@ -18,19 +18,19 @@ jobs:
     timeout-minutes: 90
     # `.ci/run` installs Debian's packages. The tests leave killed processes for init to reap, and trace others.
     container:
-      image: rust:1.100-bookworm
+      image: rust:1.100-trixie
       # Tests keep their files in shared memory only while 2 GiB of it are free.
       options: --init --cap-add SYS_PTRACE --shm-size 4g
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The checks compare with the commits of earlier releases.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: .ci/run
@@ -39,13 +39,13 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
       - run: brew install nginx

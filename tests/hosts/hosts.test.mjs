@@ -46,7 +46,8 @@ async function startShop(t) {
 
 test("publint and attw find nothing", async () => {
   assert.match(await run("publint run kassa-client.tgz --strict --level suggestion"), /All good/);
-  assert.match(await run("attw kassa-client.tgz --no-definitely-typed"), /No problems found/);
+  // attw fails if it finds a problem. The profile leaves out only node10, which TypeScript 7 has dropped.
+  await run("attw kassa-client.tgz --no-definitely-typed --profile node16");
 });
 
 const RESOLUTIONS = [
@@ -55,12 +56,8 @@ const RESOLUTIONS = [
   ["bundler", "esnext", "ts"],
 ];
 
-// A shop with the resolution node10 has an older compiler, because TypeScript 7 has dropped that resolution.
-for (const [compiler, resolutions] of Object.entries({
-  typescript: RESOLUTIONS,
-  "typescript-5": [["node10", "commonjs", "ts"], ...RESOLUTIONS],
-})) {
-  for (const [resolution, module, ...extensions] of resolutions) {
+for (const compiler of ["typescript", "typescript-5"]) {
+  for (const [resolution, module, ...extensions] of RESOLUTIONS) {
     test(`the types compile with ${compiler} and moduleResolution ${resolution}`, async () => {
       const files = extensions.map((extension) => `slips.${extension}`);
       for (const file of files) copyFileSync(`${import.meta.dirname}/../clients/types/slips.ts`, `${PROJECT}/${file}`);

@@ -1,9 +1,12 @@
 // The TypeScript client under what its hosts do to `fetch` and to modules. tests/hosts has the real hosts.
 
 import assert from "node:assert/strict";
-import { getEventListeners } from "node:events";
+import { execFile } from "node:child_process";
+import { getEventListeners, once } from "node:events";
+import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import * as esm from "../../clients/typescript/dist/index.js";
 import * as esmWebhooks from "../../clients/typescript/dist/webhooks.js";
 import { startProxy } from "./proxy.mjs";
@@ -109,6 +112,38 @@ test("https to a port without TLS fails at the first attempt, and leaves no doub
   const fetch = t.mock.fn(globalThis.fetch);
   await assert.rejects(new Kassa({ url, fetch, retryMs: 5000 }).putCustomer("c"), { name: "Unavailable" });
   assert.equal(fetch.mock.callCount(), 1);
+});
+
+test("a proxy that refuses the tunnel is named as the reason", async (t) => {
+  const proxy = createServer().on("connect", (_, socket) => socket.end("HTTP/1.1 403 Forbidden\r\n\r\n"));
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => proxy.close());
+  const { port } = proxy.address();
+  const program = `import { Kassa } from "${import.meta.resolve("../../clients/typescript/dist/index.js")}";
+    const kassa = new Kassa({ url: "https://127.0.0.1:${port}", retryMs: 0 });
+    await kassa.getItem("mug").catch((error) => console.log(String(error)));`;
+  const env = { NODE_USE_ENV_PROXY: "1", HTTPS_PROXY: `http://127.0.0.1:${port}` };
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", program], { env });
+  assert.match(stdout, /^Unavailable: .* was not served: Proxy response \(403\)/);
+});
+
+test("the reason of a failure is its innermost cause that says anything", async () => {
+  const error = (message, code, cause) => Object.assign(new Error(message, { cause }), { code });
+  const ring = error("a ring");
+  ring.cause = ring;
+  for (const [cause, reason] of [
+    [undefined, "TypeError: fetch failed"],
+    [error("cancelled", 0, error("refused", "UND_ERR_ABORTED")), "refused (UND_ERR_ABORTED)"],
+    [error("connect ECONNREFUSED 127.0.0.1:1", "ECONNREFUSED"), "connect ECONNREFUSED 127.0.0.1:1"],
+    [error("", "ECONNREFUSED"), "ECONNREFUSED"],
+    [error("cancelled", 0, error("")), "cancelled"],
+    [ring, "a ring"],
+  ]) {
+    const fetch = failWith(new TypeError("fetch failed", { cause }));
+    await assert.rejects(new Kassa({ url, fetch, retryMs: 0 }).getItem("mug"), {
+      message: `GET ${url}/v1/items/mug was not served: ${reason}`,
+    });
+  }
 });
 
 test("where a request may be resent unseen, kassa's 503 and 429 leave a write in doubt", async (t) => {

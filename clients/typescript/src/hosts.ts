@@ -60,9 +60,26 @@ export function isNetworkFailure(thrown: unknown, isTrusted: boolean): boolean {
 /** Node's reason for a failure. Browsers do not say why a request has failed. */
 export function diagnose(thrown: unknown): { reason: string; isUnsent: boolean; isWrongUrl: boolean } {
   const cause: Thrown = (thrown as Thrown | undefined)?.cause ?? {};
-  const reason = String(cause.code ?? cause.message ?? thrown);
-  const isWrongUrl = /^bad port$|CERT|^UNABLE_TO_VERIFY|^ERR_SSL_(WRONG_VERSION|PACKET_LENGTH)/.test(reason);
+  const code = String(cause.code ?? cause.message ?? thrown);
+  const isWrongUrl = /^bad port$|CERT|^UNABLE_TO_VERIFY|^ERR_SSL_(WRONG_VERSION|PACKET_LENGTH)/.test(code);
   const isUnconnected =
-    cause.syscall === "connect" || /\b(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(reason);
-  return { reason, isUnsent: isWrongUrl || isUnconnected, isWrongUrl };
+    cause.syscall === "connect" || /\b(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(code);
+  return { reason: reasonOf(thrown), isUnsent: isWrongUrl || isUnconnected, isWrongUrl };
+}
+
+/** How deep the causes of an error are followed. They may form a ring. */
+const CAUSES_MAX = 8;
+
+/** The message and the code of the innermost cause that has either. The errors around it say only that `fetch` has failed. */
+function reasonOf(thrown: unknown): string {
+  let reason = String(thrown);
+  let cause = (thrown as Thrown | undefined)?.cause;
+  for (let depth = 0; cause && depth < CAUSES_MAX; depth++, cause = cause.cause) {
+    // The code of a DOMException is a number, which tells nobody anything.
+    const code = typeof cause.code === "string" ? cause.code : "";
+    const message = String(cause.message ?? "").trim();
+    if (message) reason = message.includes(code) ? message : `${message} (${code})`;
+    else if (code) reason = code;
+  }
+  return reason;
 }

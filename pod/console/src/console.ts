@@ -103,7 +103,7 @@ follow(
     showPods(overview, trial);
     showScale(overview);
     if (trial) showTrial(trial);
-    refreshMoney();
+    refreshMoney(now_s * 1000);
     if (!overview.findings.some(({ kind }) => GRAVE.includes(kind))) retryNow();
     const ill = overview.pods.find(({ state }) => ["down", "cut off", "slow"].includes(state));
     // A pod whose clock is behind has not told the last second yet.

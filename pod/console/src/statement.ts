@@ -5,6 +5,7 @@ import { byId, count, make, onSubmit, say } from "./dom";
 import { entryRow, link } from "./entries";
 import { utc } from "./found";
 import { openOrder } from "./lookup";
+import { findPlace, type Place, placeName } from "./places";
 import { Failure, get, retryLater } from "./server";
 import { locationsOf, MAIN_STOCK, totalUnits } from "./shared/wording";
 import { isolate } from "./text";
@@ -24,28 +25,26 @@ function statementRow(entry: Entry) {
 /** Counts the pages that were asked for, so that a slow answer does not replace a later one. */
 let asked = 0;
 
-/** The ledger percent-encodes both parts of a location's id. People type them as they are. */
-function encoded(part: string) {
-  try {
-    return encodeURIComponent(decodeURIComponent(part));
-  } catch {
-    return encodeURIComponent(part);
-  }
+/** The `id` is written as the user knows it. */
+interface Account {
+  type: string;
+  id: string;
+  /** Of a location that the page has named itself. One that the user has typed has to be found first. */
+  place?: Place;
 }
 
 /** The path of the account, or of a location's item, and the location. */
-function addressOf(type: string, id: string): [path: string, location?: string] {
+async function addressOf({ type, id, place }: Account): Promise<[path: string, location?: string]> {
   if (type !== "location") return [`v1/${type}s/${encodeURIComponent(id)}`];
-  const [, sku, location] = id.match(/^(.+)\/([^/]+)$/) ?? [];
-  if (!sku || !location) throw new Error("Write a location as SKU/location, such as MUG-1/berlin");
-  return [`v1/items/${encoded(sku)}`, decodeURIComponent(encoded(location))];
+  const { sku, location } = place ?? (await findPlace(id));
+  return [`v1/items/${encodeURIComponent(sku)}`, location];
 }
 
-async function readStatement(type: string, id: string, cursor: string | null) {
-  const [path, location] = addressOf(type, id);
+async function readStatement(account: Account, cursor: string | null) {
+  const [path, location] = await addressOf(account);
   const [page, item] = await Promise.all([
     get<Page<Entry>>(`${path}/entries`, { limit: STATEMENT_PAGE, cursor, location }),
-    type === "customer" ? null : get<Item>(path),
+    account.type === "customer" ? null : get<Item>(path),
   ]);
   return { ...page, item };
 }
@@ -53,8 +52,7 @@ async function readStatement(type: string, id: string, cursor: string | null) {
 /** Each location has its own statement, so no balance there is the item's. */
 function unitsByLocation(item: Item) {
   if (locationsOf(item).length === 1) return [];
-  const open = (id: string) =>
-    id ? openStatement("location", [item.sku, id].map(encodeURIComponent).join("/")) : openStatement("item", item.sku);
+  const open = (location: string) => (location ? openPlace({ sku: item.sku, location }) : openStatement("item", item.sku));
   const each = locationsOf(item).flatMap(([id, { on_hand }], index) => [
     index ? ", " : " ",
     `${count(on_hand)} in `,
@@ -63,30 +61,30 @@ function unitsByLocation(item: Item) {
   return [`On hand: ${count(totalUnits(item, "on_hand"))}. Each location has its own statement:`, ...each, "."];
 }
 
-async function showStatement(type: string, id: string, from: string | null) {
+async function showStatement(account: Account, from: string | null) {
   const [own, rows, older] = [++asked, byId("statement-rows"), byId("statement-older")];
-  const page = await readStatement(type, id, from).catch((error: Error) => error);
+  const page = await readStatement(account, from).catch((error: Error) => error);
   if (own !== asked) return;
-  const account = `${type} ${isolate(id)}`;
+  const name = `${account.type} ${isolate(account.id)}`;
   if (!from) for (const old of [rows, places]) old.replaceChildren();
   if (page instanceof Error) {
     const isUnknown = page instanceof Failure && page.code === "user_not_found";
     say(
       byId("statement-note"),
-      isUnknown ? `There is no ${account}.` : `The ${account} could not be read. ${page.message}.`,
+      isUnknown ? `There is no ${name}.` : `The ${name} could not be read. ${page.message}.`,
     );
-    retryLater(page, () => own === asked && showStatement(type, id, from));
+    retryLater(page, () => own === asked && showStatement(account, from));
   } else {
     rows.append(...page.data.map(statementRow));
     places.replaceChildren(make("span", "", ...(page.item ? unitsByLocation(page.item) : [])));
     const shown = rows.children.length
-      ? `The ${account}, newest first.`
-      : `The ${account} has not changed since the ledger began.`;
+      ? `The ${name}, newest first.`
+      : `The ${name} has not changed since the ledger began.`;
     const trimmed = rows.children.length
       ? `${shown} Older entries are trimmed.`
-      : `All entries of the ${account} are trimmed.`;
+      : `All entries of the ${name} are trimmed.`;
     say(byId("statement-note"), page.truncated ? trimmed : shown);
-    older.onclick = () => showStatement(type, id, page.cursor);
+    older.onclick = () => showStatement(account, page.cursor);
   }
   older.hidden = page instanceof Error ? !from : !page.has_more;
   byId("statement-table").hidden = !rows.children.length;
@@ -100,13 +98,17 @@ function fitForm() {
   idInput.placeholder = ID_FORMS[typeInput.value] ?? "id";
 }
 
-export function openStatement(type: string, id: string) {
-  [typeInput.value, idInput.value] = [type, id];
+export const openStatement = (type: string, id: string) => openAccount({ type, id });
+
+export const openPlace = (place: Place) => openAccount({ type: "location", id: placeName(place), place });
+
+function openAccount(account: Account) {
+  [typeInput.value, idInput.value] = [account.type, account.id];
   fitForm();
   byId("statement-show").focus();
-  return showStatement(type, id, null);
+  return showStatement(account, null);
 }
 
 typeInput.addEventListener("change", fitForm);
 fitForm();
-onSubmit("statement", () => showStatement(typeInput.value, idInput.value.trim(), null));
+onSubmit("statement", () => showStatement({ type: typeInput.value, id: idInput.value.trim() }, null));

@@ -1,0 +1,73 @@
+// The newest events of the ledger. The feed can only be read forwards, so the page skips ahead by time when it falls behind.
+
+import type { Entry, Page } from "kassa-client";
+import { byId } from "./dom";
+import { entryRow, link } from "./entries";
+import { placeName, placeOfAccount } from "./places";
+import { Failure, get } from "./server";
+import { openPlace, openStatement } from "./statement";
+
+type Events = Page<{ data: Entry }>;
+
+const EVENTS_SHOWN = 8;
+/** More than these in one second are not worth reading, since only the last few are shown. */
+const EVENTS_READ = 100;
+
+let cursor: string | null = null;
+/** Oldest first. */
+let shown: Entry[] = [];
+
+/** `nowMs` is a recent time of the cluster's clock. */
+export async function showEvents(nowMs: number): Promise<void> {
+  const rows = byId("event-rows");
+  if (!byId<HTMLInputElement>("follow").checked || rows.contains(document.activeElement)) return;
+  const next = await readNext();
+  const isBehind = next.has_more && next.data.length > 0;
+  const later = isBehind ? await skipAhead(Math.min(...next.data.map(({ data }) => timeOf(data))), nowMs) : undefined;
+  const page = later ?? next;
+  cursor = page.cursor;
+  if (!page.data.length) return;
+  // A page that begins at a time may repeat events that are shown already.
+  const entries = [...(later ? [] : shown), ...page.data.map(({ data }) => data)];
+  shown = entries.toSorted((a, b) => timeOf(a) - timeOf(b)).slice(-EVENTS_SHOWN);
+  rows.replaceChildren(...shown.toReversed().map(eventRow));
+  byId("no-events").hidden = true;
+}
+
+const timeOf = ({ time }: Entry): number => Date.parse(time);
+
+const read = (start: { cursor: string } | { from: string }) => get<Events>("v1/events", { limit: EVENTS_READ, ...start });
+
+async function readNext(): Promise<Events> {
+  try {
+    return await read(cursor ? { cursor } : { from: "now" });
+  } catch (error) {
+    // A cursor outlasts an outage. One that is refused, as after a recovery, is not tried again.
+    if (error instanceof Failure && (error.status === 400 || error.status === 410)) cursor = null;
+    throw error;
+  }
+}
+
+/**
+ * Finds the latest time after `earlyMs`, and up to `nowMs`, from which there are enough events to show. Gives the page that begins
+ * there, if there is such a time. While sales go on, that time is `nowMs`, which is tried first.
+ */
+async function skipAhead(earlyMs: number, nowMs: number): Promise<Events | undefined> {
+  let [enoughMs, tooFewMs] = [earlyMs, nowMs + 1];
+  let found: Events | undefined;
+  for (let triedMs = nowMs; triedMs > enoughMs; triedMs = Math.floor((enoughMs + tooFewMs) / 2)) {
+    const page = await read({ from: new Date(triedMs).toISOString() });
+    if (page.data.length >= EVENTS_SHOWN) [enoughMs, found] = [triedMs, page];
+    else tooFewMs = triedMs;
+  }
+  return found;
+}
+
+const eventRow = (entry: Entry): HTMLElement => entryRow(entry, entry.time.slice(11, 23), accountLink(entry));
+
+function accountLink({ account }: Entry): HTMLElement | string {
+  if (!account) return "";
+  if (account.type !== "location") return link(account.id, () => openStatement(account.type, account.id));
+  const place = placeOfAccount(account.id);
+  return link(placeName(place), () => openPlace(place));
+}

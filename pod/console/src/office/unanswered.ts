@@ -20,8 +20,8 @@ export interface Write {
   method: "PUT" | "POST";
   path: string;
   body: ItemSettings | NewRefund | NewShipment | NewVoid | StockAdjustment | Tracking | WalletAdjustment;
-  /** The order, item or customer, which every message about the write names. A write that release 0.4.0 stored has none. */
-  subject?: string;
+  /** The order, item or customer, which every message about the write names. */
+  subject: string;
   /** The question that the user confirms, and its consequences. */
   question: string;
   effects: string[];

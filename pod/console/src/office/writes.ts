@@ -149,7 +149,7 @@ const changeItem = ({ path, ifPrices, ifPrice, ifName }: Write, send: Send) =>
     const write = pendingWrite()!;
     const body = write.body as ItemSettings;
     const isInDoubt = write.wasSent && !losses;
-    if (isInDoubt && "if_version" in body && Date.now() - write.confirmedAtMs < KEY_KNOWN_MS) return send(body);
+    if (isInDoubt && Date.now() - write.confirmedAtMs < KEY_KNOWN_MS) return send(body);
     const item = await read<Item>(path);
     if (has(item, body)) return item;
     if (isInDoubt && item.version !== body.if_version) throw new Untraceable();

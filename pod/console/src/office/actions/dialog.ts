@@ -88,7 +88,7 @@ export function forgetActions() {
   remind();
 }
 
-const namedMessage = ({ subject }: Write, text: string) => make("span", "", subject ? `${subject}: ${text}` : text);
+const namedMessage = ({ subject }: Write, text: string) => make("span", "", `${subject}: ${text}`);
 
 function remind() {
   const [write, reminder] = [pendingWrite(), byId("unfinished")];

@@ -1,10 +1,15 @@
 // The number of pods, and the progress of the moves that a change of it begins.
 
 import { byId, capitalize, make, onSubmit, say, sentence } from "./dom";
+import { QuantityField } from "./quantity-field";
 import { confirmAndPost } from "./server";
 import type { Overview } from "./types";
 
-const input = byId<HTMLInputElement>("scale-pods");
+/** kassa's limit for any cluster. */
+const PODS_MAX = 64;
+
+// index.html has a number field, because the script of 0.9.0 needs one during a rolling upgrade.
+const field = new QuantityField(1, PODS_MAX, byId("scale-pods"));
 // Not in index.html, which may come from another release during a rolling upgrade.
 const refusal = Object.assign(make("p", "warn"), { id: "scale-refusal", role: "status" });
 byId("moves").before(refusal);
@@ -17,7 +22,7 @@ let refused: { pods: number; why?: string } | undefined;
 export function showScale(overview: Overview) {
   const { wanted, left_to_move, moves } = overview;
   // Zero means that no pod has answered yet.
-  if (wanted && wanted !== latest?.wanted) input.valueAsNumber = wanted;
+  if (wanted && wanted !== latest?.wanted) field.value = wanted;
   latest = overview;
   if (refused && whyNot(refused.pods) !== refused.why) say(refusal, "");
   mostToMove = left_to_move && Math.max(mostToMove, left_to_move);
@@ -39,9 +44,9 @@ function whyNot(pods: number) {
     return `This cluster can have at most ${pods_max} pods, as many as have an address in \`peers\`.`;
 }
 
-input.addEventListener("input", () => say(refusal, ""));
+field.control.addEventListener("input", () => say(refusal, ""));
 onSubmit("scale", () => {
-  const pods = input.valueAsNumber;
+  const pods = field.value;
   const why = whyNot(pods);
   refused = { pods, why };
   say(refusal, why ? sentence(`Nothing was changed. ${why}`) : "");

@@ -7,6 +7,7 @@ import {
   confirm,
   controlOf,
   hasNoWarning,
+  listedSums,
   loaded,
   loseAnswers,
   open,
@@ -23,60 +24,27 @@ import { looksRight, press, shows } from "./shop.js";
 useOffice(["shop"]);
 
 const texts = (selector) => page.locator(selector).allTextContents();
-const notes = async () => (await texts("#view .warn.note")).join(" ");
 const units = (quantity) => [{ line: 0, quantity }];
 
 /** An order of four units of 25. */
 const sellFour = (name, terms) =>
   sell(name, { lines: [{ sku: name, quantity: 4, unit_price: "25" }], discount: "0", ship: false, ...terms });
 
-async function voidAndWin(order, owed) {
-  await open(order);
-  await prepare("Void chargeback", { Reason: "the dispute is won" }, "Void the chargeback");
-  assert.match((await texts("dialog .warn")).join(" "), owed);
-  await looksRight(page, "office-void-with-debt");
-  await confirm();
-  await loaded();
-  assert.match(await notes(), owed);
-  assert.doesNotMatch(await notes(), /nothing is owed/);
-}
-
-test("after a won dispute, units that were cancelled for nothing are owed, and the advice pays them", async () => {
+test("after a won dispute, units that were cancelled for nothing are listed, and the form's advice pays them", async () => {
   const { order } = await sellFour("cancelled", { ship: true });
   await open(order);
   await act("Record chargeback", { Amount: "100" }, "€100.00?");
   await act("Cancel", {}, "Cancel 4 units and refund €0.00?");
-  await voidAndWin(order, /€100.00 is owed to the customer for cancelled or returned units/);
-  await looksRight(page, "office-owed-for-units");
-  await act("Refund", { Amount: "100" }, "Refund €100.00?");
+  await prepare("Void chargeback", { Reason: "the dispute is won" }, "Void the chargeback");
+  await warns(/After this void, €0.00 has gone back in all.*come to €100.00/);
+  await looksRight(page, "office-void-below-units");
+  await confirm();
+  assert.deepEqual(await listedSums(), ["€100.00", "€0.00", "€100.00"]);
+  await prepare("Refund", { Amount: "100" }, "Refund €100.00?");
+  await hasNoWarning();
+  await confirm();
   await loaded();
   assert.deepEqual(await texts("#view .warn"), []);
-});
-
-test("after a won dispute, only what a return has lacked is owed, and other money may have paid it", async () => {
-  for (const [name, goodwill, debt] of [
-    ["returned", null, 10],
-    ["scratched", "4", 6],
-  ]) {
-    const { order } = await sellFour(name);
-    await v1(`${order}/refunds/dispute`, { amount: "60", settled: true, reason: "fraud" });
-    await v1(`${order}/refunds/return`, { lines: units(1), amount: "15", reason: "too small" });
-    if (goodwill) await v1(`${order}/refunds/goodwill`, { amount: goodwill, reason: "a scratch" });
-    const owed = new RegExp(`€${debt}.00 is owed`);
-    await open(order);
-    assert.equal(await notes(), "");
-    await press(page, "Void chargeback");
-    await review({ Reason: "the dispute is won" });
-    assert.match((await texts("dialog .warn")).join(" "), owed);
-    await confirm();
-    await loaded();
-    assert.match(await notes(), owed);
-    assert.match(await notes(), new RegExp(`Another €${60 - debt}.00 may be owed`));
-    await act("Refund", { Amount: String(debt) }, `Refund €${debt}.00?`);
-    await loaded();
-    assert.match(await notes(), new RegExp(`^€${60 - debt}.00 may be owed`));
-    assert.doesNotMatch(await notes(), /is owed/);
-  }
 });
 
 test("a refund's form shows the units' value and earlier money, and warns of an amount above that value", async () => {
@@ -88,20 +56,18 @@ test("a refund's form shows the units' value and earlier money, and warns of an 
   await controlOf("Amount").fill("40");
   assert.deepEqual(await texts("dialog .facts div"), [
     "Value of the chosen units€25.00",
-    "Units cancelled or returned earlier€0.00",
-    "Money gone back earlier€10.00",
+    "Value of the units recorded as cancelled or returned€0.00",
+    "Money that has gone back, for any reason€10.00",
   ]);
   await warns("€40.00 is more than the chosen units' value of €25.00.");
   await looksRight(page, "office-above-value");
   await review({});
   await shows(page, "#dialog-title", "Refund €40.00?");
   await warns("€40.00 is more than the chosen units' value of €25.00.");
-  for (const fields of [{ Amount: "15" }, { Units: "0", Amount: "40" }]) {
-    await press(page, "Back");
-    await review(fields);
-    await shows(page, "#dialog-title", `Refund €${fields.Amount}.00?`);
-    await hasNoWarning();
-  }
+  await press(page, "Back");
+  await review({ Amount: "15" });
+  await shows(page, "#dialog-title", "Refund €15.00?");
+  await hasNoWarning();
 });
 
 test("a form does not call a colleague's chargeback a refund", async () => {
@@ -144,8 +110,8 @@ test("an id that was released but never placed decides no currency, and shows no
     await prepare("Adjust wallet", { Amount: "5", Reason: "gift" }, "?");
     assert.equal(await page.locator("#dialog-title").textContent(), "Add €5.00 to the wallet?");
     await press(page, "Back");
-    await review({ Currency: ["Shop currency"] });
-    await warns("cannot use an amount in Shop currency");
+    await review({ Currency: ["No currency"] });
+    await warns("cannot use an amount without a currency");
     assert.deepEqual(
       (await texts("#view td")).filter((text) => text === "0.00"),
       [],
@@ -216,7 +182,7 @@ test("Refund again is offered only if the office can tell that the voided money 
   await voidRefund("failed");
   await open(order);
   assert.deepEqual(await texts(".history button"), ["Refund again"]);
-  assert.match(await notes(), /^€27.00 may be owed/);
+  assert.deepEqual(await listedSums(), ["€0.00", "€0.00", "€27.00"]);
   await prepare("Refund again", {}, "Refund €7.00?");
 });
 
@@ -262,7 +228,7 @@ const outcome = () =>
 test("a change of an item whose answer was lost counts as recorded, and undoes no colleague's later change", async () => {
   for (const [index, [action, fields, colleague]] of [
     ["Change price", { "New price": "9" }, { prices: { EUR: "12" } }],
-    ["Change price", { Currency: ["Shop currency"], "New price": "9" }, { price: "12" }],
+    ["Change price", { Currency: ["No currency"], "New price": "9" }, { price: "12" }],
     ["Change name", { Name: "Red mug" }, { name: "Blue mug" }],
     ["Remove price", { Currency: ["USD"] }, { prices: { EUR: "10", IQD: "13000", JPY: "1500", USD: "11" } }],
   ].entries()) {

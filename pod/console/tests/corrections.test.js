@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
-import { act, confirm, loaded, loseAnswers, open, page, prepare, recorded, review, sell, useOffice, v1, warns, WRITES } from "./office.js";
+import { act, confirm, listedSums, loaded, loseAnswers, open, page, prepare, recorded, review, sell, useOffice, v1, warns, WRITES } from "./office.js";
 import { looksRight, press, shows } from "./shop.js";
 
 useOffice(["load", "shop"]);
@@ -30,7 +30,7 @@ test("a refund that the provider failed to pay is voided, and refunded once more
   assert.equal((await v1(order)).refunded, "0");
 
   await prepare("Refund again", { "Refund to": ["wallet"] }, "Refund €23.36?");
-  await warns("Go on only if you still owe this money.");
+  await warns("Go on only if the shop has agreed to give this money back.");
   assert.equal(await page.locator("dialog .warn").count(), 1);
   let isReloaded = false;
   await loseAnswers(() => !isReloaded);
@@ -84,12 +84,12 @@ test("a voided chargeback is not offered again, even if its entries are gone", a
   await act("Void chargeback", { Reason: "the dispute is won" }, "Void the chargeback of €20.00?");
   await shows(page, ".history", /Already given back by the provider.*Voided the chargeback or provider's refund of €20.00/);
   await offers([]);
-  await shows(page, "#view .warn.note", /^€20.00 may be owed/);
+  assert.deepEqual(await listedSums(), ["€0.00", "€0.00", "€20.00"]);
   await looksRight(page, "office-won-dispute");
 
   await page.route(`**/${customer}/entries?*`, (route) => route.fulfill({ json: { data: [], cursor: null, has_more: false, truncated: true } }));
   await open(order);
-  await shows(page, "#view .warn.note", "€20.00 may be owed");
+  assert.deepEqual(await listedSums(), ["€0.00", "€0.00", "€20.00"]);
   await offers([]);
   await act("Refund", { Amount: "20", Tax: "0" }, "Refund €20.00?");
 });
@@ -99,7 +99,7 @@ test("after a chargeback without lines, a refund of some units asks for its amou
   await v1(`${order}/refunds/dispute`, { amount: "30", settled: true, reason: "fraud" });
   await open(order);
   await prepare("Refund", { "Units of lamp": "1" }, "Refund order");
-  await shows(page, "dialog form", /Enter the amount.*Money gone back earlier€30.00/);
+  await shows(page, "dialog form", /Enter the amount.*Money that has gone back, for any reason€30.00/);
   await review({ Amount: "2" });
   await confirm();
   assert.equal((await v1(order)).refunded, "32");
@@ -126,8 +126,8 @@ test("a shipment of the wrong order is voided, and a tracking number comes late"
   await shows(page, "#view tr", /^Shipment voided.*\+620$/);
 });
 
-test("an order shows that voided money may be owed, until that money is refunded again", async () => {
-  const { order, customer } = await sell("owed");
+test("an order shows that money was voided, until that money is refunded again", async () => {
+  const { order, customer } = await sell("open");
   const texts = (selector) => page.locator(`#view ${selector}`).allTextContents();
   const lineNotes = () => texts("section:has(h2:text('Lines')) td small");
   await v1(`${order}/shipments/all`, {});
@@ -137,16 +137,16 @@ test("an order shows that voided money may be owed, until that money is refunded
   await v1(`${order}/refunds/after`, { lines: units(2), amount: "20", reason: "too large" });
   for (const path of [customer, order]) {
     await open(path);
-    assert.deepEqual([await texts(".badge"), await texts(".badge.good")], [["Shipped", "Partly refunded", "Money may be owed"], []]);
+    assert.deepEqual([await texts(".badge"), await texts(".badge.good")], [["Shipped", "Partly refunded", "Money was voided"], []]);
   }
   assert.deepEqual(await lineNotes(), ["6 shipped, 1 returned (refund voided), 2 refunded", ""]);
-  await shows(page, "#view", /€3.36 is owed.*Another €8.32 may be owed/);
-  await looksRight(page, "office-owed");
+  assert.deepEqual(await listedSums(), ["€35.04", "€31.68", "€11.68"]);
+  await looksRight(page, "office-open-money");
 
   await act("Refund again", {}, "Refund €11.68?");
   await v1(`${order}/refunds/${(await v1(order)).refunds.at(-1).id}/void`, { reason: "closed again" }, "POST");
   await open(order);
-  await shows(page, "#view", /€3.36 is owed.*Another €8.32 may be owed/);
+  assert.deepEqual(await listedSums(), ["€35.04", "€31.68", "€11.68"]);
   await v1(`${order}/refunds/credit`, { amount: "11.68", to: "wallet", reason: "store credit" });
   await open(order);
   assert.deepEqual([await texts(".warn"), await texts(".badge.good"), await lineNotes()], [[], ["Shipped"], ["6 shipped, 3 refunded", ""]]);

@@ -25,7 +25,7 @@ async function preselected(path, action = "Adjust wallet") {
   return chosen();
 }
 
-test("before the first sale, no currency is preselected, and none gets a warning", async () => {
+test("before the first sale, no currency is preselected, and both forms say that they could not check it", async () => {
   await v1("items/mug", { price: "7.25", prices: { EUR: "8" } });
   await order("browser", "USD", HOLD);
   assert.equal(await preselected("customers/browser"), "Choose …");
@@ -34,15 +34,30 @@ test("before the first sale, no currency is preselected, and none gets a warning
   await looksRight(page, "office-no-currency");
   await review({ Currency: ["other"], "Three-letter": "GBP" });
   await shows(page, "#dialog-title", "Add £5.00");
-  await hasNoWarning();
+  assert.match(await warnings(), /could not check the currency, because the shop has no recent sales. Only orders in GBP/);
+  await open("items/mug");
+  await prepare("Change price", { Currency: ["No currency"], "New price": "9" }, "Sell mug without a currency for 9.00?");
+  assert.match(await warnings(), /could not check the currency.*Only orders without a currency/);
+  await looksRight(page, "office-unchecked-currency");
+});
+
+test("an order of 0 is no evidence of the shop's currency, or of the customer's", async () => {
+  await order("sampler", undefined, { discount: "1" });
+  await order("sampler", "USD", { discount: "1" });
+  await order("taster", undefined, { discount: "1" });
+  for (const customer of ["sampler", "taster", "browser"]) {
+    assert.equal(await preselected(`customers/${customer}`), "Choose …");
+    await review({ Currency: ["unnamed"], ...CREDIT });
+    assert.match(await warnings(), /could not check the currency/);
+  }
 });
 
 test("an item's price is no evidence of a currency, and neither is an earlier credit", async () => {
   await order("regular", "EUR");
   await v1("customers/new", {});
   await open("customers/new");
-  await prepare("Adjust wallet", { Currency: ["Shop currency"], ...CREDIT }, "Add 5.00");
-  assert.match(await warnings(), /sold only in EUR. Such orders cannot use an amount in Shop currency/);
+  await prepare("Adjust wallet", { Currency: ["No currency"], ...CREDIT }, "Add 5.00");
+  assert.match(await warnings(), /sold only in EUR. Such orders cannot use an amount without a currency/);
   await looksRight(page, "office-unused-currency");
   await confirm();
   assert.equal(await preselected("customers/new"), "EUR");
@@ -52,10 +67,10 @@ test("an item's price is no evidence of a currency, and neither is an earlier cr
 
 test("a price in a currency without sales gets a warning, even if the item has one already", async () => {
   await v1("items/cup", { price: "7", prices: { AUD: "12", EUR: "8" } });
-  for (const currency of ["Shop currency", "AUD"]) {
+  for (const [currency, named] of [["No currency", "without a currency"], ["AUD", "in AUD"]]) {
     await open("items/cup");
     await prepare("Change price", { Currency: [currency], "New price": "9" }, "?");
-    assert.match(await warnings(), new RegExp(`cannot use an amount in ${currency}`));
+    assert.match(await warnings(), new RegExp(`cannot use an amount ${named}`));
   }
   assert.equal(await preselected("items/cup", "Change price"), "EUR");
   await review({ "New price": "9" });
@@ -85,9 +100,9 @@ test("taking money out preselects a funded balance, gets no warning, and keeps t
   await shows(page, "#dialog-title", "Take CHF");
   await hasNoWarning();
   await press(page, "Back");
-  await controlOf("Currency").selectOption("Shop currency");
+  await controlOf("Currency").selectOption("No currency");
   await controlOf("Change").selectOption("add");
-  assert.equal(await chosen(), "Shop currency");
+  assert.equal(await chosen(), "No currency");
 });
 
 test("if the orders or the sales cannot be read, they preselect nothing", async () => {
@@ -99,8 +114,20 @@ test("if the orders or the sales cannot be read, they preselect nothing", async 
 
   await refuse("**/reports/sales?*");
   assert.equal(await preselected("customers/new"), "Choose …");
-  await shows(page, "dialog", "recent sales could not be read");
+  await review({ Currency: ["No currency"], ...CREDIT });
+  assert.match(await warnings(), /recent sales could not be read/);
   assert.equal(await preselected("customers/traveller"), "EUR");
+});
+
+test("without recent sales, only the currency in which the customer has paid counts as checked", async () => {
+  await page.route("**/reports/sales?*", (route) => route.fulfill({ json: { data: [], truncated: false } }));
+  assert.equal(await preselected("customers/traveller"), "EUR");
+  await review(CREDIT);
+  await shows(page, "#dialog-title", "Add €5.00");
+  await hasNoWarning();
+  await press(page, "Back");
+  await review({ Currency: ["unnamed"] });
+  assert.match(await warnings(), /could not check the currency/);
 });
 
 test("the customer's own currency gets no warning, although the shop's recent sales in it are only refunds", async () => {

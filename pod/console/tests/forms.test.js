@@ -18,6 +18,7 @@ import {
   v1,
   warns,
 } from "./office.js";
+import { holdBack } from "./page.js";
 import { looksRight, press, shows } from "./shop.js";
 
 useOffice(["shop"]);
@@ -160,6 +161,28 @@ test("an item opens on a location that it uses, where its forms begin, and a tra
   }
   await act("Transfer", { Units: "3" }, "Transfer 3 units of placed from Berlin to Amsterdam?");
   await shows(page, "#view tr", /Transferred from Berlin to Amsterdam.*−37$/);
+});
+
+test("an item's page keeps its location after a transfer has emptied it, so the next count goes there", async () => {
+  const item = await stock("emptied");
+  await open(item);
+  await act("Transfer", { Units: "10" }, "from Amsterdam to Berlin?");
+  await loaded();
+  assert.equal(await page.locator("#view [aria-current]").textContent(), "Amsterdam");
+  assert.equal(await page.evaluate(() => document.activeElement.tagName), "H1");
+  await page.reload();
+  await act("Count", { Units: "1" }, "Set emptied at Amsterdam to 1 unit?");
+  assert.deepEqual(await onHand(item), [1, 20]);
+});
+
+test("an item that loads after the user has gone on leaves the address alone", async () => {
+  const item = await stock("slow");
+  const release = await holdBack(page, `**/v1/${item}`);
+  await Promise.all([page.waitForRequest(`**/v1/${item}`), page.evaluate((hash) => (location.hash = hash), `#/${item}`)]);
+  await open("orders");
+  // The view asks for its statement once it has its item.
+  await Promise.all([page.waitForResponse(`**/v1/${item}/entries?*`), release()]);
+  assert.equal(new URL(page.url()).hash, "#/orders");
 });
 
 test("an item's open orders name their locations", async () => {
@@ -310,7 +333,7 @@ test("refusals are worded for staff", async () => {
   await v1(`${order}/refunds/back`, { lines: [{ line: 0, quantity: 1 }], reason: "too small" });
   for (const [path, action, fields, text, meanwhile] of [
     [order, "Add tracking number", { Tracking: "DHL-2" }, "entered already, by a colleague", track],
-    [order, "Void shipment", { Reason: "a mistake" }, "Units of this shipment were returned"],
+    [order, "Void shipment", { Reason: "a mistake" }, "has named units of this shipment"],
     [
       item,
       "Transfer",

@@ -35,8 +35,10 @@ export const START = {
   entries: [],
   /** The ids of the refunds that named units, and of those that have paid such a refund again. */
   refundsForUnits: [],
-  /** If the last step was a void or Refund again: which of the two, its refund's index, and the history before it. */
-  correction: null,
+  /** The ids of the refunds that took a book back without restocking. After a void, only an entry tells that it came back. */
+  returnsWithoutRestock: [],
+  /** The last step: its kind, the index of the refund that it voids or repeats, and the history before it. */
+  last: null,
   record: {
     /** What the shop has agreed to give back, and what the customer has got. */
     agreed: 0,
@@ -46,15 +48,30 @@ export const START = {
     unitsBack: 0,
     /** The voided money, less what the shop has paid in order to make up for it. */
     notRepaid: 0,
+    /** The voided money, less all that has gone back since beyond the price of its own units, whatever it was for. */
+    voidedNotBack: 0,
     /** The goodwill that was paid while a void had left money unpaid. Nobody else can tell it from a repayment. */
     lateGoodwill: 0,
-    hasPaidWithoutUnitsSinceVoid: false,
+    /** How many chargebacks and voids there have been. */
+    corrections: 0,
   },
 };
 
 export const moneyLeft = ({ record }) => TOTAL - record.paid;
 
 export const unpaid = ({ record }) => Math.max(Math.min(record.agreed, TOTAL) - record.paid, 0);
+
+/** The three sums, for an office that knows only these `entries`. */
+export function recordedSums(history, entries) {
+  const { record, returnsWithoutRestock } = history;
+  const lost = history.entries.filter((entry) => !entries.includes(entry));
+  const booksInDoubt = lost.filter(({ refund }) => returnsWithoutRestock.includes(refund)).length;
+  return {
+    units: record.unitsBack - booksInDoubt * BOOK_PRICE,
+    money: record.paid,
+    open: Math.min(record.voidedNotBack, moneyLeft(history)),
+  };
+}
 
 export const hasUnit = ({ order }, index) => order.lines[index].refunded < order.lines[index].quantity;
 
@@ -69,7 +86,7 @@ function next(history, step, order, sums) {
   for (const [name, added] of Object.entries(sums)) record[name] += added;
   if (!unpaid({ record })) record.lateGoodwill = 0;
   const steps = [...history.steps, step];
-  return { ...history, steps, order: { ...order, refunded: String(record.paid) }, record, correction: null };
+  return { ...history, steps, order: { ...order, refunded: String(record.paid) }, record };
 }
 
 /** The history after a refund, or `null` if kassa would refuse it. */
@@ -94,10 +111,12 @@ function refund(history, step, { amount, lines = [], settled = false, id = Strin
     lines[0]?.line === index ? { ...it, refunded: it.refunded + 1, cancelled: Number(unshipped) } : it,
   );
   const refunded = { ...order, lines: orderLines, refunds: [...order.refunds, added] };
-  const after = next(history, step, refunded, { ...sums, paid: amount });
+  const price = unshipped ? LAMP_PRICE : lines.length * BOOK_PRICE;
+  const voidedNotBack = -Math.min(Math.max(amount - price, 0), history.record.voidedNotBack);
+  const after = next(history, step, refunded, { ...sums, paid: amount, voidedNotBack, corrections: Number(settled) });
   if (lines.length) after.refundsForUnits = [...history.refundsForUnits, id];
-  else after.record.hasPaidWithoutUnitsSinceVoid = true;
-  return after;
+  if (!settled && !unshipped && lines[0]?.restock === false) after.returnsWithoutRestock = [...history.returnsWithoutRestock, id];
+  return { ...after, last: { kind: settled ? "chargeback" : "refund", before: history } };
 }
 
 /** The shop refunds units, and deducts any money that the customer has taken without its consent. */
@@ -110,7 +129,7 @@ function takeBack(history, step, lines, value, fee = 0) {
 const goodwill = (history, step, amount, settled) =>
   refund(history, step, { amount, settled }, { agreed: amount, lateGoodwill: unpaid(history) ? amount : 0 });
 
-export const repay = (history, amount, id) =>
+const repay = (history, amount, id) =>
   refund(history, `${id ? "Refund again" : "repay"} ${amount}`, { amount, id }, { notRepaid: -amount });
 
 function refundAgain(history, index) {
@@ -119,7 +138,7 @@ function refundAgain(history, index) {
   const after = repay(history, Number(voided.amount), newId);
   if (!after) return null;
   if (history.refundsForUnits.includes(id)) after.refundsForUnits = [...history.refundsForUnits, newId];
-  return { ...after, correction: { isVoid: false, index, before: history } };
+  return { ...after, last: { kind: "again", index, before: history } };
 }
 
 function voidRefund(history, index) {
@@ -127,11 +146,10 @@ function voidRefund(history, index) {
   if (amount === "0") return null;
   const voided = { amount: "0", external_amount: "0", settled_amount: "0", voided: { amount, time: timeOf(history) } };
   const refunds = history.order.refunds.map((it) => (it.id === id ? { ...it, ...voided } : it));
-  const sums = { paid: -Number(amount), notRepaid: Number(amount) };
+  const sums = { paid: -Number(amount), notRepaid: Number(amount), voidedNotBack: Number(amount), corrections: 1 };
   const after = next(history, `void refund ${index}`, { ...history.order, refunds }, sums);
-  after.record.hasPaidWithoutUnitsSinceVoid = false;
   const entries = [...history.entries, { refund: id, external_amount, settled_amount, wallet_amount }];
-  return { ...after, entries, correction: { isVoid: true, index, before: history } };
+  return { ...after, entries, last: { kind: "void", index, before: history } };
 }
 
 /** Each history that is one step longer. `offersAgain` tells whether the refund with an index has the button Refund again. */

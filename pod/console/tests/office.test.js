@@ -185,7 +185,7 @@ test("the office warns of a refunded gift card, an earlier reduction, and the re
   await warns("This also refunds 1 × gift card.");
   await looksRight(page, "office-warnings");
   await press(page, "Back");
-  await shows(page, "dialog .facts", "Money gone back earlier€3.00");
+  await shows(page, "dialog .facts", "Money that has gone back, for any reason€3.00");
   await review({ "Units of gift": "0", Amount: "7" });
   await shows(page, "#dialog-title", "refund €7.00?");
   await hasNoWarning();

@@ -20,8 +20,6 @@ export function form(className: string, submit: () => void, ...children: Child[]
 
 export const input = (properties: Partial<HTMLInputElement>): HTMLInputElement => Object.assign(make("input"), { autocomplete: "off" }, properties);
 
-export const quantityInput = (least: number) => input({ type: "number", inputMode: "numeric", min: String(least), max: String(Number.MAX_SAFE_INTEGER), required: true });
-
 export const amountInput = (required: boolean, name = "") => input({ inputMode: "decimal", required, name });
 
 export function readEntry<T>({ name, value }: HTMLInputElement, parse: (typed: string) => T): T {

@@ -21,7 +21,7 @@ import { searchView } from "./views/search";
 import { signInView } from "./views/sign-in";
 import { slipView } from "./views/slip";
 import { todayView } from "./views/today";
-import { address, empty, failure, go, heading, loading, refresh } from "./widgets";
+import { address, type AddressedView, empty, failure, go, heading, loading, refresh } from "./widgets";
 
 const view = byId("view");
 const query = byId<HTMLInputElement>("query");
@@ -29,7 +29,7 @@ const query = byId<HTMLInputElement>("query");
 let shown = { hash: "", page: "" };
 
 /** Gives the content of a view, or the address to which the view leads on. */
-async function load(section: string, encodedId: string, parameters: URLSearchParams): Promise<Node[] | string> {
+async function load(section: string, encodedId: string, parameters: URLSearchParams): Promise<Node[] | AddressedView | string> {
   await Promise.all([learnRights(), learnSettings()]);
   const [id, text] = [decodeId(encodedId), parameters.get("q")];
   if (section === "") return isPacker() && !parameters.size ? address("orders", { show: "pack" }) : todayView(parameters);
@@ -53,6 +53,12 @@ function errorView(error: Error): Node[] {
   return [heading("This page could not be loaded"), failure(error, refresh)];
 }
 
+function adoptAddress({ nodes, fullAddress }: AddressedView): Node[] {
+  history.replaceState(null, "", fullAddress);
+  shown.hash = location.hash;
+  return nodes;
+}
+
 async function render() {
   const [, section = "", id = "", search] = location.hash.match(/^#\/?([^/?]*)\/?([^?]*)(.*)/) ?? [];
   const parameters = new URLSearchParams(search);
@@ -72,12 +78,12 @@ async function render() {
   // The user may have gone on to another view meanwhile.
   if (!placeholder.isConnected) return;
   if (typeof content === "string") return location.replace(content);
-  view.replaceChildren(...(Array.isArray(content) ? content : errorView(content)));
+  view.replaceChildren(...(content instanceof Error ? errorView(content) : "nodes" in content ? adoptAddress(content) : content));
   byId("sign-out").hidden = !currentToken();
   // The bare address leads a packer to the parcels.
   byId<HTMLAnchorElement>("to-today").href = address("", { show: isPacker() ? "today" : null });
   say(byId("view-only"), isPacker() ? "Warehouse" : "View only");
-  byId("view-only").hidden = hasRight("shop") || !Array.isArray(content);
+  byId("view-only").hidden = hasRight("shop") || content instanceof Error;
   const title = view.querySelector("h1")!;
   document.title = plainText(`${textOf(title)} · kassa office`);
   const tab = isVariant ? view.querySelector<HTMLElement>(".tabs [aria-current]") : null;

@@ -33,7 +33,7 @@ export interface Terms {
   amount: bigint;
   /** What the customer has paid for the `lines`. `null` if the user has chosen no units. */
   value: bigint | null;
-  /** Whether the user has yet to enter the amount, because what is owed for these units is not certain. */
+  /** Whether the user has yet to enter the amount, because kassa has no default for these units. */
   asksForAmount: boolean;
   /** Missing while the user has to name the lines or the tax. */
   tax?: bigint;
@@ -74,7 +74,7 @@ export function checkTerms(order: Order, terms: Terms): CheckedTerms {
   if (unshipped && !lines.length) throw new Error("Choose at least one unit to cancel.");
   if (!amount && !lines.length) throw new Error("Choose the units that came back, or enter an amount.");
   if (terms.asksForAmount)
-    throw new WrongEntry("amount", "Enter the amount that is still owed for these units, which may be 0.");
+    throw new WrongEntry("amount", "Enter the amount to refund for these units, which may be 0.");
   if (amount > amountLeft(order)) throw new WrongEntry("amount", `Only ${show(amountLeft(order))} is left to refund.`);
   if (tax === undefined) {
     throw new WrongEntry(

@@ -13,15 +13,14 @@ const GONE = "kassa no longer has what this page shows, perhaps after a restore.
 /** Every refusal that a form can meet, by its code. */
 const TEXTS: Record<string, string> = {
   already_returned:
-    "Units of this shipment were returned, so its parcel must have left. Check that this is the right shipment.",
+    "A refund or chargeback has named units of this shipment, so it cannot be voided. Check in the history that this is the right shipment.",
   already_shipped: OTHER_UNITS,
   bad_amount: "The stock or the balance would be larger than kassa can count. Check the number.",
   bad_body: "kassa cannot store one of the entries. Check the numbers, and retype any pasted text.",
   bad_line: GONE,
   count_below_held: "Open orders now need more units than you have counted. Press Review for the next steps.",
   id_reused: "This was entered already, by a colleague or in another tab. Check the history or the statement.",
-  insufficient_credit:
-    "The customer's wallet has too little money for this. Check its balance, which Adjust wallet can raise.",
+  insufficient_credit: "The customer's wallet has too little money for this.",
   item_busy: "Customers are buying this item just now. Try again in a moment, or have it taken off sale for the count.",
   location_not_found: GONE,
   not_shipped: "Some of these units have not been shipped. Use Cancel for those.",

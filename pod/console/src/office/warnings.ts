@@ -2,20 +2,23 @@
 
 import type { Item, Order } from "kassa-client";
 import { count } from "../dom";
-import { coin, type Currency, currencyName, decimal, exact, money } from "../shared/amounts";
+import type { QuantityField } from "../quantity-field";
+import { coin, type Currency, decimal, exact, inCurrency, money } from "../shared/amounts";
 import { locationName, locationsOf, pricesOf, totalUnits } from "../shared/wording";
 import { isolate } from "../text";
 
 /** The shortest retail barcode, UPC-E, has six digits besides its leading zero and its check digit. */
-const BARCODE_DIGITS_MIN = 6;
+const UNITS_BARCODE = /^\d{6,}$/;
 /** Amounts of six or seven digits are common in some currencies. EAN-8 has eight. */
 const AMOUNT_BARCODE = /^\s*\d{8,}\s*$/;
 /** A misplaced decimal point changes a price by at least this factor. */
 const PRICE_FACTOR = 10n;
 
-export const scannedUnits = ({ sku }: Item, { value, valueAsNumber }: HTMLInputElement) =>
-  (value.length >= BARCODE_DIGITS_MIN || value === sku || valueAsNumber >= 10 ** BARCODE_DIGITS_MIN) &&
-  `${value} looks like a scanned barcode. Do you really mean ${count(valueAsNumber)} units?`;
+/** A scanner does not group thousands. */
+export function scannedUnits({ sku }: Item, { control, value }: QuantityField) {
+  const typed = control.value.trim();
+  return (UNITS_BARCODE.test(typed) || typed === sku) && `${typed} looks like a scanned barcode. Do you really mean ${count(value)} units?`;
+}
 
 export const scannedSku = (order: Order, trackingNumber?: string) =>
   !!trackingNumber && order.lines.some((line) => line.sku === trackingNumber) && `${isolate(trackingNumber)} is the SKU of an item. Check the tracking number.`;
@@ -33,10 +36,17 @@ export function priceJump(price: bigint, before = "0") {
   return isJump && `The price changes by a factor of ${PRICE_FACTOR} or more. Check the decimal point.`;
 }
 
-/** `sold` has the currencies of the shop's recent sales. */
-export const unusedCurrency = (currency: Currency, sold: Currency[] = []) =>
-  sold.length > 0 && !sold.includes(currency) &&
-  `This shop has recently sold only in ${sold.map(currencyName).join(", ")}. Such orders cannot use an amount in ${currencyName(currency)}.`;
+/** `sold` has the currencies of the shop's recent sales, if they could be read. Silence would pass for a check of the currency. */
+export function doubtfulCurrency(currency: Currency, sold: Currency[] | undefined) {
+  if (!sold?.length) {
+    const cause = sold ? "the shop has no recent sales" : "the shop's recent sales could not be read";
+    return `The office could not check the currency, because ${cause}. Only orders ${inCurrency(currency)} can use this amount.`;
+  }
+  return (
+    !sold.includes(currency) &&
+    `This shop has recently sold only ${sold.map(inCurrency).join(" and ")}. Such orders cannot use an amount ${inCurrency(currency)}.`
+  );
+}
 
 export const emptyLocation = (item: Item, { id, on_hand }: { id: string; on_hand: number }) =>
   !on_hand && locationsOf(item).length > 1 &&

@@ -14,6 +14,12 @@ export type Query = Record<string, string | null | undefined>;
 
 export const address = (path: string, query: Query = {}) => `#/${path}${queryString(Object.fromEntries(Object.entries(query).filter(([, value]) => value)))}`;
 
+/** A view that has chosen something that its address left open. The full address keeps that choice when the view loads again. */
+export interface AddressedView {
+  nodes: Node[];
+  fullAddress: string;
+}
+
 /** Loads the current view again. */
 export const refresh = () => dispatchEvent(new Event("refresh"));
 

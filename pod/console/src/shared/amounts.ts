@@ -46,18 +46,44 @@ export function money(amount: string | bigint, currency: Currency): string {
   return format.format((typeof amount === "string" ? amount : decimal(amount)) as `${number}`).replace("-", "−");
 }
 
-export const currencyName = (currency: Currency) => currency ?? "Shop currency";
+export const currencyName = (currency: Currency) => currency ?? "No currency";
 
-/** Reads what a person has typed. Some phones offer only a decimal comma, which is accepted where it cannot separate thousands. */
-export function parsePrice(typed: string): bigint {
-  const text = typed.trim().replace(/,(?=\d{1,2}$)/, ".");
-  if (!/^\d{1,15}(\.\d{1,18})?$/.test(text)) throw new Error(`“${typed}” is not an amount. Write it like 1234.50.`);
-  return exact(text);
+export const inCurrency = (currency: Currency) => (currency ? `in ${currency}` : "without a currency");
+
+/** Reads a unit price that a person has typed. It may have more decimals than its currency, unless those are all zeros. */
+export function parsePrice(typed: string, currency: Currency): bigint {
+  const { value, furtherDecimals } = parseNumber(typed, currency);
+  // Whoever writes 17.000 yen or 1.500 euros probably means thousands.
+  if (/^0+$/.test(furtherDecimals)) throw tooManyDecimals(typed, currency);
+  return value;
 }
 
-/** Unlike a unit price, an amount that changes hands must be a whole number of coins. */
+/** Reads an amount that changes hands, which has no more decimals than its currency. */
 export function parseAmount(typed: string, currency: Currency): bigint {
-  const amount = parsePrice(typed);
-  if (amount % coin(currency)) throw new Error(`An amount in ${currency} must be a multiple of ${decimal(coin(currency))}.`);
-  return amount;
+  const { value, furtherDecimals } = parseNumber(typed, currency);
+  if (furtherDecimals) throw tooManyDecimals(typed, currency);
+  return value;
 }
+
+/** `furtherDecimals` are the typed digits beyond those of the currency. The unnamed currency has no limit. */
+function parseNumber(typed: string, currency: Currency): { value: bigint; furtherDecimals: string } {
+  const text = withoutCommas(typed.trim(), currency);
+  if (!/^\d{1,15}(\.\d{1,18})?$/.test(text)) throw new Error(`“${typed}” is not an amount. ${howToWrite(currency)}`);
+  const [, fraction = ""] = text.split(".");
+  return { value: exact(text), furtherDecimals: currency ? fraction.slice(decimals(currency)) : "" };
+}
+
+/**
+ * Commas group thousands only where they cannot be decimal commas: before a decimal point, or in a currency without decimals.
+ * Some phones offer only a decimal comma, which is accepted where it cannot separate thousands.
+ */
+function withoutCommas(text: string, currency: Currency): string {
+  const isGrouped = /^[1-9]\d{0,2}(,\d{3})+(\.\d+)?$/.test(text) && (text.includes(".") || decimals(currency) === 0);
+  return isGrouped ? text.replaceAll(",", "") : text.replace(/,(?=\d{1,2}$)/, ".");
+}
+
+const tooManyDecimals = (typed: string, currency: Currency): Error =>
+  new Error(`“${typed}” has too many decimals: ${currency} has ${decimals(currency) || "none"}. ${howToWrite(currency)}`);
+
+const howToWrite = (currency: Currency): string =>
+  decimals(currency) ? "Write it like 1234.50 or 1,234.50." : "Write it like 1234 or 1,234.";

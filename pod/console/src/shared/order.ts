@@ -4,9 +4,9 @@ import type { Entry, Order, OrderLine, Refund, RefundedLine } from "kassa-client
 import { count } from "../dom.ts";
 import { isolate } from "../text.ts";
 import { type Currency, exact, money, sum } from "./amounts.ts";
-import { openAmount } from "./debt-sums.ts";
 import { amountLeft, isRefundedInFull, type Split, unitsToShip } from "./pricing.ts";
 import { kindOf, unitsCameBack } from "./refund.ts";
+import { openAmount } from "./refund-sums.ts";
 import { present, type Term } from "./wording.ts";
 
 export type Tone = "" | "good" | "busy" | "warn" | "bad";
@@ -36,12 +36,12 @@ function refundStatus(order: Order) {
 export function statusesOf(order: Order) {
   const state = order.fulfilment ?? order.state;
   const [text, tone] = STATUSES[state] ?? [state, ""];
-  const mayOwe = openAmount(order) > 0n;
+  const hasOpenMoney = openAmount(order) > 0n;
   return present<[text: string, tone: Tone]>(
     // Green says that nothing is left to do.
-    order.replaced_by ? ["Replaced", ""] : [text, mayOwe && tone === "good" ? "" : tone],
+    order.replaced_by ? ["Replaced", ""] : [text, hasOpenMoney && tone === "good" ? "" : tone],
     order.refunded !== "0" && [refundStatus(order), "bad"],
-    mayOwe && ["Money may be owed", "warn"],
+    hasOpenMoney && ["Money was voided", "warn"],
   );
 }
 
@@ -57,9 +57,9 @@ export function lineNotes(order: Order, entries: Entry[]): Map<OrderLine, string
         ["cancelled", line.cancelled],
       ]),
   );
-  const mayOwe = openAmount(order) > 0n;
+  const hasOpenMoney = openAmount(order) > 0n;
   for (const refund of order.refunds.filter(({ unshipped }) => !unshipped)) {
-    const stateOf = refundedState(order, refund, entries, mayOwe);
+    const stateOf = refundedState(order, refund, entries, hasOpenMoney);
     for (const units of refund.lines) {
       const [counts, state] = [states[units.line]!, stateOf(units)];
       counts.set(state, (counts.get(state) ?? 0) + units.quantity);
@@ -80,12 +80,12 @@ function refundedState(
   order: Order,
   refund: Refund,
   entries: Entry[],
-  mayOwe: boolean,
+  hasOpenMoney: boolean,
 ): (units: RefundedLine) => string {
   const [kind, cameBack] = [kindOf(order, refund, entries), unitsCameBack(order, refund, entries)];
   return (units) => {
     if (!cameBack(units)) return `named in a ${refund.voided ? "voided " : ""}${kind}`;
-    return refund.voided && mayOwe ? `returned (${kind} voided)` : "refunded";
+    return refund.voided && hasOpenMoney ? `returned (${kind} voided)` : "refunded";
   };
 }
 

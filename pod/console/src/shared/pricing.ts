@@ -172,7 +172,8 @@ export function needsAmount(order: Order, units: LineUnits[]) {
 /** The part of a refund that the provider has given back, or has to. */
 export const providerPart = (refund: Refund) => exact(refund.amount) - exact(refund.wallet_amount);
 
-const withProvider = (order: Order) => exact(order.external_amount) - sum(order.refunds.map(providerPart));
+/** What the provider has taken, and is not to give back so far. */
+export const withProvider = (order: Order) => exact(order.external_amount) - sum(order.refunds.map(providerPart));
 
 /** The most that can be recorded as given back by the provider. */
 export const settleable = (order: Order) => min(amountLeft(order), withProvider(order));

@@ -3,16 +3,17 @@
 import type { Item } from "kassa-client";
 import { path } from "kassa-client/transport";
 import { count } from "../../dom";
-import { currencyName, decimal, money, parsePrice } from "../../shared/amounts";
+import { QuantityField } from "../../quantity-field";
+import { decimal, inCurrency, money, parsePrice } from "../../shared/amounts";
 import { locationName, locationsByUse, locationsOf, MAIN_STOCK, plural, pricesOf } from "../../shared/wording";
 import { isolate } from "../../text";
-import { amountInput, currencyChoice, excessOf, field, noteInput, quantityInput, readEntry, select } from "../fields";
+import { amountInput, currencyChoice, excessOf, field, noteInput, readEntry, select } from "../fields";
 import { itemName } from "../names";
 import { hasRight } from "../rights";
-import { emptyLocation, missingPrice, mistypedRecall, priceJump, scannedAmount, scannedUnits, unpayablePrice, unusedCurrency } from "../warnings";
+import { doubtfulCurrency, emptyLocation, missingPrice, mistypedRecall, priceJump, scannedAmount, scannedUnits, unpayablePrice } from "../warnings";
 import { muted } from "../widgets";
 import { WrongEntry } from "../wrong-entry";
-import { shopCurrencies, soleCurrency, uncheckedNote } from "./currencies";
+import { shopCurrencies, soleCurrency } from "./currencies";
 import type { Draft, Plan } from "./dialog";
 
 /** kassa's limit for an item's prices in named currencies. */
@@ -21,12 +22,12 @@ const PRICES_MAX = 16;
 const UNTRACKED_STILL_SELLS = "An order that does not track this item's stock can still buy it.";
 
 export function receive(item: Item, location: string): Draft {
-  const [place, units, note] = [locationChoice(item, "Location", location), quantityInput(1), noteInput()];
+  const [place, units, note] = [locationChoice(item, "Location", location), new QuantityField(1), noteInput()];
   return {
     title: `Receive ${itemName(item)}`,
-    fields: [...place.fields, field("Units received", units), field("Note (optional)", note)],
+    fields: [...place.fields, field("Units received", units.control), field("Note (optional)", note)],
     plan(id) {
-      const [to, delta] = [place.read(), units.valueAsNumber];
+      const [to, delta] = [place.read(), units.value];
       return {
         ...adjustment(item, id),
         body: { delta, location: to.id || undefined, reason: note.value.trim() || "Received" },
@@ -41,13 +42,13 @@ export function receive(item: Item, location: string): Draft {
 }
 
 export function recount(item: Item, location: string): Draft {
-  const [place, units, note] = [locationChoice(item, "Location", location), quantityInput(0), noteInput()];
+  const [place, units, note] = [locationChoice(item, "Location", location), new QuantityField(0), noteInput()];
   const hint = muted("Count all units, also those that are held or waiting to be shipped.");
   return {
     title: `Count ${itemName(item)}`,
-    fields: [hint, ...place.fields, field("Units counted", units), field("Note (optional)", note)],
+    fields: [hint, ...place.fields, field("Units counted", units.control), field("Note (optional)", note)],
     plan(id) {
-      const [at, counted] = [place.read(), units.valueAsNumber];
+      const [at, counted] = [place.read(), units.value];
       const promised = at.held + at.committed;
       if (counted < promised) return shortage(item, at, units, promised);
       return {
@@ -64,7 +65,7 @@ export function recount(item: Item, location: string): Draft {
 }
 
 /** kassa records no count below the units of open orders, and would go on selling the missing units. */
-function shortage(item: Item, at: { id: string }, { name, valueAsNumber: counted }: HTMLInputElement, promised: number): Plan {
+function shortage(item: Item, at: { id: string }, { control: { name }, value: counted }: QuantityField, promised: number): Plan {
   const cause = `A count of ${count(counted)}${where(item, at)} cannot be recorded, because open orders need ${plural(promised, "unit")}.`;
   const missing = `${plural(promised - counted, "unit")} in open orders`;
   const steps = `Cancel ${missing}, count again, and then put the item back on sale.`;
@@ -80,14 +81,14 @@ function shortage(item: Item, at: { id: string }, { name, valueAsNumber: counted
 
 export function transfer(item: Item, location: string): Draft {
   const [other] = locationsByUse(item).find(([id]) => id !== location)!;
-  const [source, target, units] = [locationChoice(item, "From", location), locationChoice(item, "To", other), quantityInput(1)];
+  const [source, target, units] = [locationChoice(item, "From", location), locationChoice(item, "To", other), new QuantityField(1)];
   return {
     title: `Transfer ${itemName(item)}`,
-    fields: [...source.fields, ...target.fields, field("Units to move", units)],
+    fields: [...source.fields, ...target.fields, field("Units to move", units.control)],
     plan(id) {
-      const [from, to, delta] = [source.read(), target.read(), units.valueAsNumber];
+      const [from, to, delta] = [source.read(), target.read(), units.value];
       if (from.id === to.id) throw new WrongEntry("To", "Choose two different locations.");
-      if (delta > from.available) throw new WrongEntry(units.name, `${locationName(from.id)} has only ${plural(from.available, "unit")} available.`);
+      if (delta > from.available) throw new WrongEntry(units.control.name, `${locationName(from.id)} has only ${plural(from.available, "unit")} available.`);
       const route = `from ${locationName(from.id)} to ${locationName(to.id)}`;
       // A transfer's entries name only their own location, so the reason tells the other.
       const reason = `Transferred from ${from.id || MAIN_STOCK} to ${to.id || MAIN_STOCK}`;
@@ -115,25 +116,26 @@ export async function reprice(item: Item): Promise<Draft> {
   const typed = amountInput(true);
   return {
     title: `Change the price of ${itemName(item)}`,
-    fields: [...choice.fields, ...uncheckedNote(sold), field("New price", typed)],
+    fields: [...choice.fields, field("New price", typed)],
     plan() {
-      const [currency, amount] = [choice.read(), readEntry(typed, parsePrice)];
+      const currency = choice.read();
+      const amount = readEntry(typed, (text) => parsePrice(text, currency));
       const [price, before] = [decimal(amount), prices.get(currency)];
       if (currency && !before && Object.keys(item.prices).length >= PRICES_MAX) {
         throw new Error(`An item can have prices in ${PRICES_MAX} currencies. Use Remove price first.`);
       }
-      const inCurrency = currencies.some(Boolean) || currency ? ` in ${currencyName(currency)}` : "";
+      const which = currencies.some(Boolean) || currency ? ` ${inCurrency(currency)}` : "";
       return {
         method: "PUT",
         path: path`items/${item.sku}`,
         ...(currency ? { body: { prices: { ...item.prices, [currency]: price } }, ifPrices: item.prices } : { body: { price }, ifPrice: before ?? null }),
-        question: `Sell ${itemName(item)}${inCurrency} for ${money(price, currency)}?`,
-        warnings: [unpayablePrice(amount, currency), scannedAmount(typed.value) || priceJump(amount, before), unusedCurrency(currency, sold)],
+        question: `Sell ${itemName(item)}${which} for ${money(price, currency)}?`,
+        warnings: [unpayablePrice(amount, currency), scannedAmount(typed.value) || priceJump(amount, before), doubtfulCurrency(currency, sold)],
         effects: [
           before ? `The price so far is ${money(before, currency)}.` : "The item has no price in this currency so far.",
           "Existing orders, and prices in other currencies, stay as they are.",
         ],
-        done: `Changed the price${inCurrency} to ${money(price, currency)}.`,
+        done: `Changed the price${which} to ${money(price, currency)}.`,
       };
     },
   };

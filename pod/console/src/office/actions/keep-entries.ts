@@ -15,7 +15,7 @@ export function keepEntries(from: Child[], to: Child[]) {
     if (old?.hasAttribute("data-suggested")) continue;
     if (old) copy(old, control);
     // The user has not chosen the units of a line that was not on offer.
-    else if (control.type === "number") control.value = "0";
+    else if (control.inputMode === "numeric") control.value = "0";
     control.dispatchEvent(new Event("input", { bubbles: true }));
   }
 }

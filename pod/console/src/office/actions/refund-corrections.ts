@@ -6,18 +6,19 @@ import { path } from "kassa-client/transport";
 import { make } from "../../dom";
 import { exact, min, money } from "../../shared/amounts";
 import { showTime } from "../../shared/dates";
-import { debtSums } from "../../shared/debt-sums";
 import { providerPart, settleable, splitRefund, taxLeft, unshippedUnits } from "../../shared/pricing";
 import { AGAIN, isAboveZero, kindOf, partsOf, unitsCameBack } from "../../shared/refund";
+import { refundSums } from "../../shared/refund-sums";
 import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
-import { mayRefundAgain, refundAgainWarning, voidWarning } from "../debts";
 import { field, noteInput } from "../fields";
 import { checkTerms, refundTerms } from "../refund-terms";
+import { mayRefundAgain, refundAgainWarning, voidWarning } from "../refund-warnings";
 import { muted } from "../widgets";
 import { WrongEntry } from "../wrong-entry";
 import { amountFields } from "./amount-fields";
 import type { Action, Draft, Offer } from "./dialog";
+import { lowWalletAdvice } from "./low-wallet";
 import { entriesForVoids, put } from "./order";
 import { amountAndTax, type Target, targetChoice, taxEffect, whoPays } from "./refund";
 
@@ -78,7 +79,7 @@ export function refundCorrections(index: number, entries: Entry[]) {
 
 async function voidRefund(order: Order, refund: Refund): Promise<Draft> {
   const show = (amount: bigint | string) => money(amount, order.currency);
-  const entries = await entriesForVoids(order);
+  const [entries, advice] = await Promise.all([entriesForVoids(order), lowWalletAdvice(order, refund)]);
   const kind = kindOf(order, refund, entries);
   const byProvider = providerPart(refund);
   const reason = noteInput(true);
@@ -89,13 +90,13 @@ async function voidRefund(order: Order, refund: Refund): Promise<Draft> {
         `A void recalls nothing from the provider. Go on only if the provider has finally failed to pay the ${show(byProvider)}, or has reversed ` +
           "it, as when a dispute is won. Otherwise the customer keeps the money, and can be refunded a second time.",
     ],
-    fields: [field("Reason (no personal data)", reason)],
+    fields: [...advice, field("Reason (no personal data)", reason)],
     plan: () => ({
       method: "POST",
       path: path`orders/${order.ref}/refunds/${refund.id}/void`,
       body: { reason: reason.value.trim(), if_version: order.version },
       question: `Void the ${kind} of ${show(refund.amount)}?`,
-      warnings: [voidWarning(order, debtSums(order, entries), refund)],
+      warnings: [voidWarning(order, refundSums(order, entries), refund)],
       effects: present(
         refund.settled_amount === "0" ? "The money no longer counts as refunded, and can be refunded again." : "The money no longer counts as given back.",
         refund.wallet_amount !== "0" && `${show(refund.wallet_amount)} is taken out of the customer's wallet at once.`,
@@ -124,9 +125,10 @@ async function refundAgain(order: Order, index: number): Promise<Draft> {
   return {
     title: `Refund the voided ${shown} again`,
     warnings: [
-      order.external_amount !== "0" && "Go on only if you still owe this money. If the customer has disputed it, the provider may give it back too.",
+      order.external_amount !== "0" &&
+        "Go on only if the shop has agreed to give this money back. If the customer has disputed it, the provider may give it back too.",
       !!later && sameMoneyWarning(order, later),
-      refundAgainWarning(order, debtSums(order, entries), refund),
+      refundAgainWarning(order, refundSums(order, entries), refund),
     ],
     fields: [muted(`The reason for the void was: ${isolate(voided.reason)}`), ...target.fields, field("Reason (optional, no personal data)", reason)],
     plan(random) {

@@ -3,16 +3,17 @@
 import type { Entry, Order, OrderLine } from "kassa-client";
 import { make } from "../../dom";
 import { decimal, money } from "../../shared/amounts";
-import { type DebtSums, debtSums } from "../../shared/debt-sums";
 import {
   amountLeft, hasUnsharedDiscount, needsAmount, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits,
 } from "../../shared/pricing";
+import { listSums, type RefundSums, refundSums, SUMS_OVERLAP } from "../../shared/refund-sums";
 import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
-import { debtNotes, refundTwiceWarning, surplusNote } from "../debts";
 import { checkbox, checkboxField, field, noteInput, requiredSelect } from "../fields";
 import { describeUnits, listUnits } from "../names";
+import { receiveNote } from "../receive-note";
 import { type CheckedTerms, checkTerms, hasStock, refundTerms, type Terms } from "../refund-terms";
+import { refundTwiceWarning, surplusNote } from "../refund-warnings";
 import { hasLevel4 } from "../settings";
 import { type Child, type Fact, facts, muted, type Warning } from "../widgets";
 import { amountFields } from "./amount-fields";
@@ -46,29 +47,35 @@ function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancel
   const cancelField = checkboxField(`Also cancel the ${unitCount(toPack)} to pack`, cancelToo);
   const choices = () => ({ units: picker.read(), isCancellation, cancelsToo: cancelToo.checked });
   const [figures, excess] = [make("div"), Object.assign(make("div", "stack"), { role: "status" })];
-  const sums = debtSums(order, entries);
-  const howToPay = !isCancellation && "To pay it, enter that amount and choose no units.";
-  const notes = present(picker.fields.length > 0 && surplusNote(order, sums), ...debtNotes(order, sums, howToPay));
+  const sums = refundSums(order, entries);
+  const hasSums = sums.units > 0n || sums.money > 0n || sums.open > 0n;
+  const notes = present(
+    sums.open > 0n && SUMS_OVERLAP,
+    sums.open > 0n && !isCancellation && "To pay an amount that the shop has agreed to give back, enter it and choose no units.",
+    picker.fields.length > 0 && surplusNote(order, sums),
+  );
 
   const update = () => {
     const terms = refundTerms(order, { ...choices(), ...typed.peek() });
     const value: Fact = ["Value of the chosen units", show(terms.value ?? 0n)];
-    figures.replaceChildren(facts("facts", [value, ...earlierRefunds(order, sums)]));
+    figures.replaceChildren(facts("facts", [value]));
     // Until the user has entered a needed amount, there is none to warn of.
     const tooMuch = terms.asksForAmount ? [] : present(...excessWarnings(order, sums, terms));
     excess.replaceChildren(...tooMuch.map((warning) => make("p", "note warn", warning)));
     excess.hidden = !tooMuch.length;
     typed.amount.autofocus = terms.asksForAmount;
-    typed.amount.placeholder = terms.asksForAmount ? "Needed: what is still owed for these units" : terms.lines.length ? show(terms.amount) : "";
+    typed.amount.placeholder = terms.asksForAmount ? "Needed: the amount for these units" : terms.lines.length ? show(terms.amount) : "";
     typed.suggest(terms);
     cancelField.hidden = !terms.mayCancel;
-    restockField.hidden = !picker.hasStock && !terms.unshipped;
+    restockField.hidden = !hasStock(order, terms.lines);
   };
   const fields = make("div", "stack", ...present<Child>(
     !isCancellation && toPack.length > 0 && muted("A partial refund stops no parcel. For units that are not shipped yet, use Cancel."),
     ...picker.fields,
+    ...present(!isCancellation && receiveNote(order)).map((note) => muted(note)),
     figures,
     hasUnsharedDiscount(order) && muted(`The value is the units' share of the total, after the order's discount of ${show(order.discount)}.`),
+    hasSums && facts("facts", listSums(order, sums)),
     ...notes.map((note) => muted(note)),
     field(`Amount (${needsAmount(order, []) ? "" : "optional, "}up to ${show(amountLeft(order))})`, typed.amount),
     excess,
@@ -123,20 +130,12 @@ export function targetChoice(order: Order, initial: Target) {
 
 export const amountAndTax = (order: Order, amount: bigint, tax: bigint) => ({ amount: decimal(amount), tax: order.currency ? decimal(tax) : undefined });
 
-function earlierRefunds({ currency }: Order, sums: DebtSums): Fact[] {
-  if (!sums.units && !sums.money) return [];
-  return [
-    ["Units cancelled or returned earlier", money(sums.units, currency)],
-    ["Money gone back earlier", money(sums.money, currency)],
-  ];
-}
-
-const excessWarnings = (order: Order, sums: DebtSums, { lines, amount, value }: Terms): Warning[] => [
+const excessWarnings = (order: Order, sums: RefundSums, { lines, amount, value }: Terms): Warning[] => [
   value !== null && amount > value && `${money(amount, order.currency)} is more than the chosen units' value of ${money(value, order.currency)}.`,
   refundTwiceWarning(order, sums, lines, amount),
 ];
 
-function warnings(order: Order, sums: DebtSums, terms: CheckedTerms) {
+function warnings(order: Order, sums: RefundSums, terms: CheckedTerms) {
   const { lines, unshipped, amount, tax } = terms;
   const show = (amount: bigint) => money(amount, order.currency);
   const toPack = unshippedUnits(order, unshipped ? lines : []);

@@ -6,9 +6,9 @@ import { type Currency, decimal, exact, money, parseAmount } from "../../shared/
 import { balancesOf } from "../../shared/wording";
 import { isolate } from "../../text";
 import { amountInput, currencyChoice, field, noteInput, readEntry, select } from "../fields";
-import { scannedAmount, unusedCurrency } from "../warnings";
+import { doubtfulCurrency, scannedAmount } from "../warnings";
 import { WrongEntry } from "../wrong-entry";
-import { customerCurrencies, shopCurrencies, soleCurrency, uncheckedNote } from "./currencies";
+import { customerCurrencies, shopCurrencies, soleCurrency } from "./currencies";
 import type { Draft } from "./dialog";
 
 /** A wallet pays only in an order's currency. So money is added in the currency of the customer's paid orders, or else of the shop's. */
@@ -28,7 +28,6 @@ export async function adjustWallet(customer: Customer): Promise<Draft> {
     fields: [
       field("Change", direction),
       ...choice.fields,
-      ...uncheckedNote(sold),
       field("Amount", typed),
       field("Reason (no personal data)", reason),
     ],
@@ -43,7 +42,7 @@ export async function adjustWallet(customer: Customer): Promise<Draft> {
         path: path`customers/${customer.id}/adjustments/${id}`,
         body: { delta: decimal(delta), currency: currency ?? undefined, reason: reason.value },
         question: adds ? `Add ${shown} to the wallet?` : `Take ${shown} out of the wallet?`,
-        warnings: adds ? [scannedAmount(typed.value), !paid?.includes(currency) && unusedCurrency(currency, sold)] : [],
+        warnings: adds ? [scannedAmount(typed.value), !paid?.includes(currency) && doubtfulCurrency(currency, sold)] : [],
         balance: decimal(before + delta),
         effects: [`The balance of ${isolate(customer.id)} goes from ${money(before, currency)} to ${money(before + delta, currency)}.`],
         done: adds ? `Added ${shown} to the wallet.` : `Took ${shown} out of the wallet.`,

@@ -16,7 +16,7 @@ import { kassa } from "../api";
 import { itemName } from "../names";
 import { hasLevel4 } from "../settings";
 import { mistypedRecall, unpayablePrice } from "../warnings";
-import { address, badge, card, type Column, facts, growingTable, heading, paragraphs, table, tabs, toolbar, warningNotes } from "../widgets";
+import { address, type AddressedView, badge, card, type Column, facts, growingTable, heading, paragraphs, table, tabs, toolbar, warningNotes } from "../widgets";
 import { CUSTOMER, FILTERS, ID, PLACED } from "./order-list";
 import { statement } from "./statement";
 
@@ -39,8 +39,11 @@ function actionsAt(location: string) {
     );
 }
 
-/** `wanted` is the location that the address names, if any. */
-export async function itemView(sku: string, wanted: string | null) {
+/**
+ * `wanted` is the location that the address names, if any. Otherwise the stock decides, and a transfer could switch the page to
+ * another shelf. So the view's full address names the location that it shows.
+ */
+export async function itemView(sku: string, wanted: string | null): Promise<AddressedView> {
   const read = () => kassa().getItem(sku);
   const item = await read();
   const locations = locationsOf(item);
@@ -57,10 +60,9 @@ export async function itemView(sku: string, wanted: string | null) {
     ["Change", entryChange, "number"],
     ["On hand", entryBalance, "number"],
   ], { keep: (entry) => locations.length === 1 || !isOfSettings(entry) });
-  // `link` would leave out the empty id of the unnamed location.
-  const links = locations.map(([id]) => Object.assign(make("a", "", locationName(id)), { href: address(itemPath(sku)) + queryString({ location: id }) }));
+  const links = locations.map(([id]) => Object.assign(make("a", "", locationName(id)), { href: addressAt(sku, id) }));
   const buttons = actionButtons({ title: `Item ${itemName(item)}`, seen: item, read, changes: itemChanges, actions: actionsAt(location) });
-  return [
+  const nodes = [
     heading(item.name ? itemName(item) : `Item ${isolate(sku)}`, item.for_sale ? badge("On sale", "good") : badge("Off sale", "bad"), toolbar(...buttons)),
     ...warningNotes([!item.for_sale && mistypedRecall(item), ...[...pricesOf(item)].map(([currency, price]) => unpayablePrice(exact(price), currency))]),
     make("div", "card", figures),
@@ -69,7 +71,11 @@ export async function itemView(sku: string, wanted: string | null) {
     card("Statement", [entries], ...present(links.length > 1 && tabs("Location", links, locations.findIndex(([id]) => id === location)))),
     ...present(locations.length > 1 && settingsChanges(sku)),
   ];
+  return { nodes, fullAddress: addressAt(sku, location) };
 }
+
+/** `address` would leave out the empty id of the unnamed location. */
+const addressAt = (sku: string, location: string): string => address(itemPath(sku)) + queryString({ location });
 
 /** These hold at every location, so they do not belong under the tab of one. */
 function settingsChanges(sku: string) {

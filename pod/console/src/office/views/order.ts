@@ -3,7 +3,6 @@
 import type { Entry, Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
 import { showTime } from "../../shared/dates";
-import { debtSums } from "../../shared/debt-sums";
 import { lineFigures, lineNotes, metadataOf, NEVER_PLACED, orderSums, paymentOf } from "../../shared/order";
 import { amountLeft, settleable, unitsToReturn, unshippedUnits } from "../../shared/pricing";
 import { present } from "../../shared/wording";
@@ -13,10 +12,9 @@ import { entriesForVoids, orderSubject, readEntries, readOrder, release, shippin
 import { cancel, refund } from "../actions/refund";
 import { settle } from "../actions/refund-corrections";
 import { customerPath, slipPath } from "../addresses";
-import { debtNotes } from "../debts";
-import { hasRight } from "../rights";
+import { receiveNote } from "../receive-note";
 import { hasLevel4, shopLink } from "../settings";
-import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, table, toolbar, warningNotes } from "../widgets";
+import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, muted, table, toolbar } from "../widgets";
 import { history } from "./history";
 import { itemCell } from "./items";
 import { status } from "./order-list";
@@ -30,13 +28,12 @@ export async function orderView(ref: string) {
   const slip = present(unshippedUnits(order).length > 0 && buttonLink("Packing slip", slipPath(ref)));
   const links = present(shopLink("order", order.id), shopLink("customer", order.customer));
   const entries = await entriesForVoids(order);
-  const howToPay = hasRight("shop") && "To pay it, press Refund and choose no units.";
   const loadHistory = async () => history(order, entries.length ? entries : await readEntries(order));
-  const linesCard = card("Lines", order.lines.length ? [lines(order, entries), sums(order)] : [empty(NEVER_PLACED)]);
+  const notes = present(receiveNote(order)).map((note) => muted(note));
+  const linesCard = card("Lines", order.lines.length ? [lines(order, entries), sums(order), ...notes] : [empty(NEVER_PLACED)]);
   return [
     heading(`Order ${isolate(order.id)}`, status(order), toolbar(...actionButtons(orderSubject(order, actions)), ...slip)),
     make("p", "links", ...links),
-    ...warningNotes(debtNotes(order, debtSums(order, entries), howToPay)),
     make("div", "with-aside",
       make("div", "stack", linesCard, ...present(voidedMoney(order, entries))),
       make("div", "stack", card("Customer and payment", [details(order)]), card("History", [deferred(loadHistory)]))),

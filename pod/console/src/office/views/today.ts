@@ -2,11 +2,12 @@
 
 import type { Item } from "kassa-client";
 import { count, make } from "../../dom";
+import { QuantityField } from "../../quantity-field";
 import { type Currency, currencyName, exact, money } from "../../shared/amounts";
 import { dayAfter, showTime, ZONE } from "../../shared/dates";
 import { present } from "../../shared/wording";
 import { kassa } from "../api";
-import { field, form, quantityInput } from "../fields";
+import { field, form } from "../fields";
 import { button, card, deferred, empty, type Fact, facts, go, growingTable, heading, link, muted, type Query, readPage, refresh, showPage, tabs, toolbar } from "../widgets";
 import { type DaySums, salesChart } from "./chart";
 import { AVAILABLE, ITEM } from "./items";
@@ -14,7 +15,7 @@ import { CUSTOMER, FILTERS, ID, TOTAL } from "./order-list";
 
 const DAYS = 30;
 const ROWS_SHOWN = 5;
-const LOW_STOCK_DEFAULT = "5";
+const LOW_STOCK_DEFAULT = 5;
 
 export function todayView(parameters: URLSearchParams) {
   const query = Object.fromEntries(parameters);
@@ -64,14 +65,15 @@ function openOrders(show: keyof typeof FILTERS) {
 }
 
 function lowStock(query: Query) {
-  const below = Object.assign(quantityInput(1), { value: String(query.below || LOW_STOCK_DEFAULT) });
-  const available_below = Number(below.value);
+  const available_below = Number(query.below || LOW_STOCK_DEFAULT);
+  const below = new QuantityField(1);
+  below.value = available_below;
   const items = growingTable<Item>({
     source: (paging) => kassa().listItems({ ...paging, available_below }),
     pageSize: ROWS_SHOWN,
     columns: [ITEM, AVAILABLE],
     ifEmpty: "No item is running low.",
   });
-  const apply = () => go("", { ...query, below: below.value });
-  return card("Low stock", [items], form("inline", apply, field("Below", below), make("button", "", "Set")));
+  const apply = () => go("", { ...query, below: String(below.value) });
+  return card("Low stock", [items], form("inline", apply, field("Below", below.control), make("button", "", "Set")));
 }

@@ -1,14 +1,15 @@
-// What was voided, and what has gone back since. Goodwill after a void counts as its repayment, and only staff can tell the two apart.
+// The three sums, each void, and what has gone back since.
+// Goodwill after a void counts as its repayment, and only staff can tell the two apart.
 
 import type { Entry, Order } from "kassa-client";
 import { capitalize, make } from "../../dom";
 import { money } from "../../shared/amounts";
 import { showTime } from "../../shared/dates";
-import { type MoneyEvent, moneyEvents } from "../../shared/debt-sums";
 import { kindOf } from "../../shared/refund";
+import { listSums, type MoneyEvent, moneyEvents, refundSums, SUMS_OVERLAP } from "../../shared/refund-sums";
 import { unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
-import { type Column, card, muted, table } from "../widgets";
+import { type Column, card, facts, muted, table } from "../widgets";
 
 /** An order without a void has no such card. */
 export function voidedMoney(order: Order, entries: Entry[]): HTMLElement | null {
@@ -26,7 +27,9 @@ export function voidedMoney(order: Order, entries: Entry[]): HTMLElement | null 
   const note = events.every(({ isVoid }) => isVoid)
     ? "No money has gone back since."
     : "Money that goes back beyond its own units' value counts as repaying a void. Check that it was not for something else, such as goodwill.";
-  return card("Voided money", [table(columns, events), muted(note)]);
+  const sums = refundSums(order, entries);
+  const openSums = sums.open > 0n ? [facts("facts", listSums(order, sums)), make("p", "note warn", SUMS_OVERLAP)] : [];
+  return card("Voided money", [...openSums, table(columns, events), muted(note)]);
 }
 
 function describe(order: Order, { refund, isVoid }: MoneyEvent, entries: Entry[]): HTMLElement {

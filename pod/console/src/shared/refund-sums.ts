@@ -1,13 +1,15 @@
-// The three sums from which everything follows that the pages say about owing money to a customer.
+// The three sums that the office lists for an order with voided money, and from which its warnings of paying twice follow.
 //
-// kassa does not record what a refund was for, or why it was voided. So nothing here pairs a refund with a void: only sums count.
+// kassa does not record what a refund was for, or why it was voided. So nothing here pairs a refund with a void, and nothing
+// works out what the customer should get.
 
 import type { Entry, Order, Refund } from "kassa-client";
-import { exact, max, min, sum } from "./amounts.ts";
+import { exact, max, min, money, sum } from "./amounts.ts";
 import { amountLeft, valuedRefunds } from "./pricing.ts";
 import { unitsCameBack } from "./refund.ts";
+import { present, type Term } from "./wording.ts";
 
-export interface DebtSums {
+export interface RefundSums {
   /** The value of the cancelled and returned units. */
   units: bigint;
   /** The money that has gone back, and is not voided. */
@@ -28,7 +30,7 @@ export interface MoneyEvent {
 }
 
 /** `entries` are those of the order that are known. They tell a voided refund from a voided chargeback. */
-export function debtSums(order: Order, entries: Entry[]): DebtSums {
+export function refundSums(order: Order, entries: Entry[]): RefundSums {
   const values = valuedRefunds(order).flatMap(({ refund, lineValues }) => {
     const cameBack = unitsCameBack(order, refund, entries);
     return lineValues.filter((_, index) => cameBack(refund.lines[index]!));
@@ -43,19 +45,20 @@ export function openAmount(order: Order): bigint {
     const beyondLines = max(amount - value, 0n);
     open = isVoid ? open + amount : max(open - beyondLines, 0n);
   }
-  // Nobody is owed more than the rest of the order's total, and no refund could pay more.
+  // No refund could pay more than the rest of the order's total.
   return min(open, amountLeft(order));
 }
 
-/** What is owed for cancelled and returned units. Without a void, a refund below its units' value has kept a fee on purpose. */
-export const debtOf = ({ units, money, open }: DebtSums): bigint => min(open, max(units - money, 0n));
+/** Names each sum. Open is left out while it is 0. */
+export const listSums = ({ currency }: Order, sums: RefundSums): Term[] =>
+  present<Term>(
+    ["Value of the units recorded as cancelled or returned", money(sums.units, currency)],
+    ["Money that has gone back, for any reason", money(sums.money, currency)],
+    sums.open > 0n && ["Voided money that has not gone back since", money(sums.open, currency)],
+  );
 
-/** A void leaves the refund's units as they are. */
-export const afterVoid = ({ units, money, open }: DebtSums, amount: bigint): DebtSums => ({
-  units,
-  money: money - amount,
-  open: open + amount,
-});
+export const SUMS_OVERLAP =
+  "These sums overlap, so do not add them up. A won dispute or a mistaken entry leaves nothing to pay by itself.";
 
 /** Oldest first. Within one millisecond, a void comes after its own refund, and before the refunds that follow that one. */
 export function moneyEvents(order: Order): MoneyEvent[] {

@@ -19,18 +19,25 @@ let shown: Entry[] = [];
 
 /** `nowMs` is a recent time of the cluster's clock. */
 export async function showEvents(nowMs: number): Promise<void> {
-  const rows = byId("event-rows");
-  if (!byId<HTMLInputElement>("follow").checked || rows.contains(document.activeElement)) return;
+  if (!byId<HTMLInputElement>("follow").checked || byId("event-rows").contains(document.activeElement)) return;
   const next = await readNext();
-  const isBehind = next.has_more && next.data.length > 0;
-  const later = isBehind ? await skipAhead(Math.min(...next.data.map(({ data }) => timeOf(data))), nowMs) : undefined;
-  const page = later ?? next;
+  let later: Events | undefined;
+  try {
+    if (next.has_more && next.data.length) later = await skipAhead(Math.min(...next.data.map(({ data }) => timeOf(data))), nowMs);
+  } finally {
+    // Skipping needs all shards. While one is down, the events of the others still come in their order.
+    // A page that begins at a time may repeat events that are shown already, and so replaces those.
+    if (later) show([], later);
+    else show(shown, next);
+  }
+}
+
+function show(earlier: Entry[], page: Events): void {
   cursor = page.cursor;
   if (!page.data.length) return;
-  // A page that begins at a time may repeat events that are shown already.
-  const entries = [...(later ? [] : shown), ...page.data.map(({ data }) => data)];
+  const entries = [...earlier, ...page.data.map(({ data }) => data)];
   shown = entries.toSorted((a, b) => timeOf(a) - timeOf(b)).slice(-EVENTS_SHOWN);
-  rows.replaceChildren(...shown.toReversed().map(eventRow));
+  byId("event-rows").replaceChildren(...shown.toReversed().map(eventRow));
   byId("no-events").hidden = true;
 }
 

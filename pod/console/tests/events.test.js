@@ -61,6 +61,17 @@ test("events of a time in which the feed could not be read come afterwards", asy
   await shows(page, "#event-rows tr:first-child", "during the outage");
 });
 
+test("while the page cannot skip ahead, it says so, and reads on", async () => {
+  await page.route("**/v1/events?*from=*", (route) => route.fulfill({ status: 503, json: { detail: "a shard is down" } }));
+  const said = shows(page, "#money-problem", "A shard is down");
+  await whileNotFollowing(async () => {
+    for (let n = 0; n < 350; n++) await receive("TEA", `parcel ${n}`);
+  });
+  await said;
+  await showsReasons(lastEight("parcel", 350));
+  await page.unrouteAll();
+});
+
 test("a location is shown and found as staff write it, whatever its characters", async () => {
   for (const [sku, location] of [["Tee grün", "Köln Süd"], ["A/B", "C"], ["SALE 50%25", "aisle 3/top"]]) {
     const [name, reason] = [`${sku}/${location}`, crypto.randomUUID()];

@@ -5,7 +5,7 @@ import { cpSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { makeFolder } from "./project.mjs";
 
-const LAST_RELEASE = "a3ec5459";
+const LAST_RELEASE = "3e7d9a6d";
 const ROOT = `${import.meta.dirname}/../..`;
 
 test("the examples in the last release's READMEs", (t) => {

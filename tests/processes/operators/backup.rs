@@ -4,6 +4,7 @@ mod audited_periods;
 mod bucket;
 mod carts;
 mod commerce;
+mod copies;
 mod damage;
 mod forks;
 mod history;

@@ -13,7 +13,7 @@ use kassa_books::backup::restore::{Plan, Tables, restore};
 use kassa_books::backup::retention::Keep;
 use kassa_books::backup::upkeep::Upkeep;
 use kassa_books::backup::writer::Writer;
-use kassa_books::backup::{Error, FILES, MANIFEST, Result, Scope, Sizes, Target};
+use kassa_books::backup::{Content, Error, FILES, MANIFEST, Result, Scope, Sizes, Target};
 use kassa_books::cut::Settled;
 use kassa_books::feed::{self, Start};
 use kassa_books::{Cluster, audit::audit, export, trim};
@@ -73,9 +73,9 @@ impl Bucket {
 }
 
 impl Target for Bucket {
-    async fn read(&self, name: &str) -> Result<Option<Bytes>> {
+    async fn read(&self, name: &str, _: u64) -> Result<Option<Content>> {
         self.read.borrow_mut().insert(name.to_owned());
-        Ok(self.files.borrow().get(name).cloned())
+        Ok(self.files.borrow().get(name).cloned().map(Content::Whole))
     }
     async fn write(&self, name: &str, bytes: Bytes) -> Result<()> {
         assert!(!self.files.borrow().contains_key(name), "{name} is written twice");
@@ -274,7 +274,7 @@ pub async fn check(
 }
 
 /// Deletes one ledger file from a copy of the backup. A restore must then report that file, or be correct
-/// without it.
+/// without it. The latest time that the backup still offers must be restored correctly.
 async fn check_with_a_lost_file(
     bucket: &Bucket,
     books: &Books,
@@ -288,14 +288,29 @@ async fn check_with_a_lost_file(
     files.remove(&lost);
     let (bucket, failed) =
         (Bucket { files: files.into(), ..Bucket::default() }, |why| format!("without {lost}: {why}"));
-    let moment = Moment::open(&bucket, at).await.map_err(|error| failed(error.to_string()))?;
+    let comparison = match restore_and_compare(&bucket, books, at).await {
+        Err(Error::Damaged(name, _)) if name == lost => {
+            let limit = at.unwrap_or(LedgerTime(u64::MAX));
+            let latest = reader::latest_restorable(&bucket, limit, true, |_, _| {}).await;
+            let Some(latest) = latest.map_err(|error| failed(error.to_string()))? else { return Ok(()) };
+            restore_and_compare(&bucket, books, Some(latest)).await
+        }
+        comparison => comparison,
+    };
+    comparison.map_err(|error| failed(error.to_string()))?.map_err(failed)
+}
+
+/// Restores the time `at`. The inner result says whether the restored books are right.
+async fn restore_and_compare(
+    bucket: &Bucket,
+    books: &Books,
+    at: Option<LedgerTime>,
+) -> Result<std::result::Result<(), String>> {
+    let moment = Moment::open(bucket, at).await?;
     let shape = Shape { shards: moment.shards(), keeps_carts: true };
     let plan = Plan { shape, epoch: 1, memory_bytes: usize::MAX };
-    match restore(&moment, plan, &NewDisks::default(), |_, _| {}).await {
-        Ok(restored) => books.compare(&restored, moment.time, moment.horizon(), shape).await.map_err(failed),
-        Err(Error::Damaged(name, _)) if name == lost => Ok(()),
-        Err(error) => Err(failed(error.to_string())),
-    }
+    let restored = restore(&moment, plan, &NewDisks::default(), |_, _| {}).await?;
+    Ok(books.compare(&restored, moment.time, moment.horizon(), shape).await)
 }
 
 /// All accounts, and the orders of `/v1`.

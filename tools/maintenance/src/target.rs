@@ -1,15 +1,15 @@
 //! Stores a backup in a directory or an S3 bucket. Implements [`Target`] with the crate `object_store`.
 
-use crate::s3::{self, Bucket};
+use crate::s3::{self, Bucket, BytesMax};
 use bytes::Bytes;
 use futures_util::TryStreamExt;
-use kassa_books::backup::{Error, FILES, MANIFEST, Result, Target};
+use kassa_books::backup::{Content, Error, FILES, MANIFEST, MANIFEST_BYTES_MAX, Result, Target};
 use kassa_runtime::failpoint;
 use kassa_terminal::exit::say;
 use kassa_terminal::fail::{self, Failure};
 use object_store::local::LocalFileSystem;
 use object_store::{
-    GetResult, GetResultPayload, ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion,
+    GetOptions, GetResult, GetResultPayload, ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion,
 };
 use percent_encoding::percent_decode_str;
 use std::cell::{Cell, RefCell};
@@ -168,7 +168,9 @@ impl Store {
     pub fn failure(&self, error: &Error) -> Failure {
         fail::impossible(match error {
             Error::Cluster(_) | Error::Output(_) | Error::NeedsScan => error.to_string(),
-            Error::Unavailable(_) | Error::Damaged(..) | Error::Refused(_) => format!("{self}: {error}"),
+            Error::Unavailable(_) | Error::Damaged(..) | Error::NoSuchTime { .. } | Error::Refused(_) => {
+                format!("{self}: {error}")
+            }
         })
     }
 
@@ -189,12 +191,28 @@ impl Store {
         }
     }
 
-    /// `None` if there is no such file.
-    async fn get(&self, name: &str) -> Result<Option<GetResult>> {
-        match self.objects().get(&name.into()).await {
+    /// Opens a file, or returns `None` if there is no such file. A file with more than `bytes_max` bytes is not downloaded.
+    async fn get(&self, name: &str, bytes_max: u64) -> Result<Option<GetResult>> {
+        let mut options = GetOptions::default();
+        options.extensions.insert(BytesMax(bytes_max));
+        match self.objects().get_opts(&name.into(), options).await {
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             found => found.map(Some).map_err(|error| self.unavailable(&error)),
         }
+    }
+
+    /// Reads a file that [`Self::get`] has opened, unless it has more than `bytes_max` bytes.
+    async fn content(&self, found: GetResult, bytes_max: u64) -> Result<Content> {
+        let bytes = found.meta.size;
+        if bytes > bytes_max {
+            return Ok(Content::TooLong { bytes });
+        }
+        if let GetResultPayload::File(file, _) = found.payload {
+            let unreadable =
+                |error| Error::Unavailable(format!("{} cannot be read: {error}", found.meta.location));
+            return read_file(file, bytes).await.map(Content::Whole).map_err(unreadable);
+        }
+        found.bytes().await.map(Content::Whole).map_err(|error| self.unavailable(&error))
     }
 
     async fn put(&self, name: &str, bytes: Bytes) -> Result<PutResult> {
@@ -216,16 +234,17 @@ impl Store {
 
     /// The version of the stored manifest, if it has exactly these bytes.
     async fn version_with(&self, bytes: &Bytes) -> Result<Option<UpdateVersion>> {
-        let Some(found) = self.get(MANIFEST).await? else { return Ok(None) };
+        let size = bytes.len() as u64;
+        let Some(found) = self.get(MANIFEST, size).await? else { return Ok(None) };
         let version = version_of(&found);
-        let stored = found.bytes().await.map_err(|error| self.unavailable(&error))?;
-        Ok((stored == bytes).then_some(version))
+        let content = self.content(found, size).await?;
+        Ok((content == Content::Whole(bytes.clone())).then_some(version))
     }
 
     /// Fails if the manifest is not the one that this store last read or wrote.
     async fn check_unchanged(&self) -> Result<()> {
         // Use GET, because the answer to a HEAD has no body that could explain an error.
-        let found = self.get(MANIFEST).await?.and_then(|found| found.meta.e_tag);
+        let found = self.get(MANIFEST, MANIFEST_BYTES_MAX).await?.and_then(|found| found.meta.e_tag);
         if found == self.version.borrow().as_ref().and_then(|it| it.e_tag.clone()) {
             return Ok(());
         }
@@ -289,27 +308,21 @@ fn toggle_quotes(version: UpdateVersion) -> UpdateVersion {
 ///
 /// `object_store` would allocate on the blocking thread. mimalloc takes back the blocks that other threads have freed only at every
 /// hundredth large allocation, so a hundred files would stay in memory.
-async fn read_file(mut file: File, bytes: u64) -> io::Result<Bytes> {
+async fn read_file(file: File, bytes: u64) -> io::Result<Bytes> {
     let mut buffer = Vec::new();
     buffer.try_reserve_exact(bytes.try_into().unwrap_or(usize::MAX))?;
-    let read = tokio::task::spawn_blocking(move || file.read_to_end(&mut buffer).map(|_| buffer));
+    let read = tokio::task::spawn_blocking(move || file.take(bytes).read_to_end(&mut buffer).map(|_| buffer));
     Ok(read.await??.into())
 }
 
 impl Target for Store {
-    async fn read(&self, name: &str) -> Result<Option<Bytes>> {
-        let found = self.get(name).await?;
+    async fn read(&self, name: &str, bytes_max: u64) -> Result<Option<Content>> {
+        let found = self.get(name, bytes_max).await?;
         if name == MANIFEST {
             self.version.replace(found.as_ref().map(version_of));
         }
         let Some(found) = found else { return Ok(None) };
-        if let GetResultPayload::File(file, _) = found.payload {
-            let read = read_file(file, found.meta.size).await;
-            return read
-                .map(Some)
-                .map_err(|error| Error::Unavailable(format!("{name} cannot be read: {error}")));
-        }
-        found.bytes().await.map(Some).map_err(|error| self.unavailable(&error))
+        self.content(found, bytes_max).await.map(Some)
     }
 
     async fn write(&self, name: &str, bytes: Bytes) -> Result<()> {
@@ -366,6 +379,15 @@ impl Target for Store {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_file_that_is_longer_than_allowed_is_not_read() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("file"), "12345").unwrap();
+        let store = Location::Directory(dir.path().into()).open(Use::Read).unwrap();
+        assert_eq!(store.read("file", 4).await, Ok(Some(Content::TooLong { bytes: 5 })));
+        assert_eq!(store.read("file", 5).await, Ok(Some(Content::Whole("12345".into()))));
+    }
 
     #[test]
     fn a_place_is_a_path_or_a_url_and_no_error_quotes_a_password() {

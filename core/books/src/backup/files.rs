@@ -3,7 +3,7 @@
 //! A file of format 2 is a raw DEFLATE stream (RFC 1951). Its size and checksum are those of the compressed bytes.
 
 use super::format::{File, Manifest, sha256};
-use super::{Error, FILES, MANIFEST, Result, Target};
+use super::{Content, Error, FILES, MANIFEST, MANIFEST_BYTES_MAX, Result, Target};
 use bytes::Bytes;
 use kassa_contract::level::Level;
 use miniz_oxide::{deflate, inflate};
@@ -16,7 +16,14 @@ const COMPRESSION_LEVEL: u8 = 1;
 
 /// Reads the backup's manifest. Returns `None` if the target has none.
 pub async fn read_manifest(target: &impl Target) -> Result<Option<Manifest>> {
-    target.read(MANIFEST).await?.map(|stored| Manifest::decode(&stored)).transpose()
+    match target.read(MANIFEST, MANIFEST_BYTES_MAX).await? {
+        None => Ok(None),
+        Some(Content::Whole(stored)) => Manifest::decode(&stored).map(Some),
+        Some(Content::TooLong { bytes }) => Err(Error::Damaged(
+            MANIFEST.to_owned(),
+            format!("has {bytes} bytes, and a manifest has at most {MANIFEST_BYTES_MAX}"),
+        )),
+    }
 }
 
 /// Like [`read_manifest`], but a missing manifest counts as damage if other files of a backup are there.
@@ -33,13 +40,18 @@ pub fn missing(name: &str) -> Error {
 
 /// Reads a file, and verifies its size and its checksum.
 pub async fn read_checked(target: &impl Target, file: &File) -> Result<Bytes> {
-    let stored = target.read(&file.name).await?.ok_or_else(|| missing(&file.name))?;
-    let problem = if stored.len() as u64 != file.bytes {
-        format!("has {} bytes, and was written with {}", stored.len(), file.bytes)
-    } else if sha256(&stored) != file.sha256 {
-        "was changed: its SHA-256 sum differs".to_owned()
-    } else {
-        return Ok(stored);
+    let content = target.read(&file.name, file.bytes).await?.ok_or_else(|| missing(&file.name))?;
+    let size = content.size();
+    let problem = match content {
+        Content::Whole(stored) if size == file.bytes => {
+            if sha256(&stored) == file.sha256 {
+                return Ok(stored);
+            }
+            "was changed: its SHA-256 sum differs".to_owned()
+        }
+        Content::Whole(_) | Content::TooLong { .. } => {
+            format!("has {size} bytes, and was written with {}", file.bytes)
+        }
     };
     Err(Error::Damaged(file.name.clone(), problem))
 }

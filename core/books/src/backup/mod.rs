@@ -25,19 +25,23 @@ mod scan;
 pub mod upkeep;
 pub mod writer;
 
+use crate::shapes;
 use bytes::Bytes;
+use kassa_contract::ledger::LedgerTime;
 use std::collections::BTreeMap;
 
 /// The only file that is ever overwritten. It lists all other files, directly or through an index.
 pub const MANIFEST: &str = "kassa-backup.json";
+/// The largest manifest that is read. No other file lists its size, and each range of times takes some tens of kilobytes.
+pub const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 /// The folder for all files except the manifest.
 pub const FILES: &str = "files";
 
 /// Where a backup is kept. A write is durable when it returns, and leaves the whole file or none.
 #[expect(async_fn_in_trait, reason = "each caller knows its own target, and whether that may change threads")]
 pub trait Target {
-    /// Reads a file. Returns `None` if there is no such file.
-    async fn read(&self, name: &str) -> Result<Option<Bytes>>;
+    /// Reads a file, unless it has more than `bytes_max` bytes. Returns `None` if there is no such file.
+    async fn read(&self, name: &str, bytes_max: u64) -> Result<Option<Content>>;
 
     async fn write(&self, name: &str, bytes: Bytes) -> Result<()>;
 
@@ -53,17 +57,38 @@ pub trait Target {
     /// The names of all files below [`FILES`].
     async fn list(&self) -> Result<Vec<String>>;
 
-    /// The size in bytes of each file below [`FILES`]. The default reads every file, so override it if a listing has the sizes.
+    /// The size in bytes of each file below [`FILES`]. The default asks for each file, so override it if a listing has the sizes.
     async fn sizes(&self) -> Result<BTreeMap<String, u64>> {
         let mut sizes = BTreeMap::new();
         for name in self.list().await? {
-            let stored = self.read(&name).await?;
-            sizes.extend(stored.map(|stored| (name, stored.len() as u64)));
+            let content = self.read(&name, 0).await?;
+            sizes.extend(content.map(|content| (name, content.size())));
         }
         Ok(sizes)
     }
 
     async fn delete(&self, name: &str) -> Result<()>;
+}
+
+/// What [`Target::read`] has found in a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Content {
+    Whole(Bytes),
+    /// The file was not read, because it is longer than the caller allows. A damaged file may be larger than the memory.
+    TooLong {
+        bytes: u64,
+    },
+}
+
+impl Content {
+    /// The file's size in bytes.
+    #[must_use]
+    pub const fn size(&self) -> u64 {
+        match self {
+            Self::Whole(stored) => stored.len() as u64,
+            Self::TooLong { bytes } => *bytes,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -79,6 +104,9 @@ pub enum Error {
     /// The name of a file, and what is wrong with the file.
     #[error("{0} {1}")]
     Damaged(String, String),
+    /// The time that was asked for lies in none of the backup's ranges. Those ranges are not checked for damage.
+    #[error("the backup does not have {}\nits manifest lists the times {listed}", shapes::time(*time))]
+    NoSuchTime { time: LedgerTime, listed: String },
     /// The operation is refused, for a reason that no retry can fix.
     #[error("{0}")]
     Refused(String),

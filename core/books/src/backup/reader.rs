@@ -2,9 +2,11 @@
 
 mod checksums;
 mod entries;
+mod latest;
 
 pub use checksums::{verify, verify_histories};
 pub(super) use entries::Merged;
+pub use latest::latest_restorable;
 
 use super::files;
 use super::format::{self, File, History, Manifest, Node, Records, Scan};
@@ -32,13 +34,7 @@ pub async fn manifest(target: &impl Target) -> Result<Manifest> {
     }
 }
 
-/// The times that can be restored, as text for the user.
-#[must_use]
-pub fn times(manifest: &Manifest) -> String {
-    times_of(&manifest.histories)
-}
-
-/// The times that these histories can restore, as text for the user.
+/// The times of these histories, as text for the user. They can be restored only if the histories' files are whole.
 #[must_use]
 pub fn times_of<'a>(histories: impl IntoIterator<Item = &'a History>) -> String {
     let range =
@@ -74,7 +70,7 @@ pub struct Moment<'a, T> {
     scanned: Vec<Node>,
     /// The contents of the ledgers' root indexes. A damaged index appears as one error, in place of the files that it lists.
     sealed: Vec<Result<Node>>,
-    tail: Vec<TailFile>,
+    tail: Vec<Result<TailFile>>,
     /// The uncompressed bytes of the data files that were read so far, for reports of progress.
     read: Cell<u64>,
 }
@@ -103,10 +99,10 @@ impl<'a, T: Target> Moment<'a, T> {
     async fn open_in(target: &'a T, manifest: Manifest, at: Option<LedgerTime>) -> Result<Self> {
         let history = manifest.histories.iter().rfind(|it| at.is_none_or(|at| it.times().contains(&at)));
         let Some(history) = history.cloned() else {
-            let (at, times) = (shapes::time(at.unwrap_or_default()), times(&manifest));
-            return Err(Error::Refused(format!(
-                "the backup does not have {at}\nit can be restored to any time {times}"
-            )));
+            return Err(Error::NoSuchTime {
+                time: at.unwrap_or_default(),
+                listed: times_of(&manifest.histories),
+            });
         };
         let time = at.unwrap_or(history.until);
         let tail = entries::read_tail(target, &history.tail, time).await?;

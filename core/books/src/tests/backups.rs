@@ -1,5 +1,7 @@
 //! Runs the steps of `kassa backup --follow --keep` with a fake clock, on a backup in memory.
 
+mod latest;
+
 use super::*;
 use crate::backup::format::{History, Manifest};
 use crate::backup::reader::{self, Moment};
@@ -7,7 +9,7 @@ use crate::backup::restore::{Plan, Tables, restore};
 use crate::backup::retention::{Dropped, Keep, Policy};
 use crate::backup::upkeep::Upkeep;
 use crate::backup::writer::Writer;
-use crate::backup::{self, FILES, MANIFEST, Scope, Sizes, Target};
+use crate::backup::{self, Content, FILES, MANIFEST, Scope, Sizes, Target};
 use kassa_contract::ledger::Origin;
 use kassa_contract::orders::Terms;
 use kassa_protocols::tables::{Change, Disk};
@@ -24,8 +26,8 @@ const SIZES: Sizes = Sizes { part_bytes: 4_096, page: 50, tail_files: 3, tail_by
 struct Files(RefCell<BTreeMap<String, Bytes>>);
 
 impl Target for Files {
-    async fn read(&self, name: &str) -> backup::Result<Option<Bytes>> {
-        Ok(self.0.borrow().get(name).cloned())
+    async fn read(&self, name: &str, _: u64) -> backup::Result<Option<Content>> {
+        Ok(self.0.borrow().get(name).cloned().map(Content::Whole))
     }
     async fn write(&self, name: &str, bytes: Bytes) -> backup::Result<()> {
         self.0.borrow_mut().insert(name.to_owned(), bytes);

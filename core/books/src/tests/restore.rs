@@ -7,7 +7,7 @@ use super::*;
 use crate::backup::reader::Moment;
 use crate::backup::restore::{LISTED_HOLDS_MAX, Plan, Tables, restore};
 use crate::backup::writer::Writer;
-use crate::backup::{FILES, MANIFEST, Sizes, Target, levels};
+use crate::backup::{Content, FILES, MANIFEST, Sizes, Target, levels};
 use crate::spill::Scratch;
 use kassa_contract::ledger::Origin;
 use kassa_protocols::tables::{Change, Disk};
@@ -21,8 +21,8 @@ const ORDERS: u64 = 1_000;
 struct Files(RefCell<BTreeMap<String, Bytes>>);
 
 impl Target for Files {
-    async fn read(&self, name: &str) -> backup::Result<Option<Bytes>> {
-        Ok(self.0.borrow().get(name).cloned())
+    async fn read(&self, name: &str, _: u64) -> backup::Result<Option<Content>> {
+        Ok(self.0.borrow().get(name).cloned().map(Content::Whole))
     }
 
     async fn write(&self, name: &str, bytes: Bytes) -> backup::Result<()> {

@@ -32,6 +32,8 @@ pub struct State {
     pub ignores_conditions: bool,
     /// Says whether the connection is lost in the middle of the answer to this request.
     pub breaks_off: Box<dyn FnMut(&Parts) -> bool + Send>,
+    /// The key of an object that a download announces with this size. The connection is lost after the first byte.
+    pub grown: Option<(String, u64)>,
     /// Sees each request that was carried out, and may replace its answer with an error.
     pub late_quirk: Box<Quirk>,
     /// The objects as another writer leaves them during the next upload of a data file.
@@ -55,6 +57,7 @@ impl Bucket {
             upload_headers: Vec::new(),
             ignores_conditions: false,
             breaks_off: Box::new(|_| false),
+            grown: None,
             late_quirk: Box::new(|_| None),
             overtaken_by: None,
         };
@@ -134,9 +137,13 @@ impl State {
             response.body(Body::empty())
         } else {
             let stored = self.objects.get(&key).ok_or((404, "NoSuchKey", ""))?;
-            tagged(stored)
-                .header("last-modified", "Sun, 01 Mar 2026 00:00:00 GMT")
-                .body(stored.clone().into())
+            let response = tagged(stored).header("last-modified", "Sun, 01 Mar 2026 00:00:00 GMT");
+            match &self.grown {
+                Some((grown, bytes)) if *grown == key => {
+                    response.header("content-length", *bytes).body(broken_body())
+                }
+                Some(_) | None => response.body(stored.clone().into()),
+            }
         };
         (self.late_quirk)(request).map_or(Ok(response.unwrap()), Err)
     }

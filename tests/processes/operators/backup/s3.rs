@@ -5,9 +5,9 @@ use super::bucket::{Bucket, PRECONDITION_FAILED, Refusal, header};
 use crate::operators::certificates::self_signed;
 use axum::http::Method;
 use axum::http::request::Parts;
-use kassa_books::backup::MANIFEST;
 use kassa_books::backup::format::Manifest;
-use kassa_testkit::{Process, eventually, expect, kassa};
+use kassa_books::backup::{MANIFEST, MANIFEST_BYTES_MAX};
+use kassa_testkit::{Process, eventually, expect, kassa, run};
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
@@ -115,6 +115,24 @@ fn reads_and_listings_whose_answers_break_off_are_repeated() {
         expect(0, &mut command);
     }
     assert!(expect(0, &mut audit(&shop, &bucket)).contains("with 1 checkouts"));
+}
+
+/// A command that read the body would report the lost connection, and not the size.
+#[test]
+fn an_object_that_has_grown_is_named_without_a_download() {
+    let (shop, bucket) = (Shop::start(1), Bucket::start(None));
+    expect(0, &mut backup(&shop, &bucket, &[]));
+    let objects = bucket.state().objects.clone();
+    for (key, stored) in objects {
+        let bytes = 1 + if key.ends_with(MANIFEST) { MANIFEST_BYTES_MAX } else { stored.len() as u64 };
+        bucket.state().grown = Some((key.clone(), bytes));
+        let problem = format!("{} has {bytes} bytes", key.strip_prefix("a/").unwrap());
+        run(&mut audit(&shop, &bucket)).expect(1, &problem);
+        let mut restore = at(&bucket, kassa());
+        run(restore.args(["restore", "s3://shop/a", "--into", &shop.path("new")])).expect(3, &problem);
+    }
+    bucket.state().grown = None;
+    expect(0, &mut audit(&shop, &bucket));
 }
 
 fn writes_manifest(request: &Parts) -> bool {

@@ -1,5 +1,6 @@
 //! `kassa audit URL`: checks that no file of a backup is damaged, and that the books balance in a trial restore.
 
+use super::latest;
 use super::temporary::TemporaryCopy;
 use crate::data::workspace::Workspace;
 use crate::target::{Location, Use};
@@ -28,14 +29,14 @@ async fn verify_and_audit(
     period: Period,
 ) -> anyhow::Result<Verdict> {
     let store = place.open(Use::Read)?;
-    let damaged = |problems: &[Error]| Verdict {
-        damaged: problems.iter().map(Error::to_string).collect(),
-        ..Verdict::default()
+    let damaged = async |problems: &[Error]| {
+        say(&latest::describe(&store, at, true).await);
+        Verdict { damaged: problems.iter().map(Error::to_string).collect(), ..Verdict::default() }
     };
     // Create the workspace first, so that a bad `TMPDIR` is reported before the long read of the whole backup.
     let workspace = Workspace::temporary("kassa-audit-")?;
     let histories = match reader::verify_histories(&store, progress::show("reading all files")).await {
-        Err(error @ Error::Damaged(..)) => return Ok(damaged(&[error])),
+        Err(error @ Error::Damaged(..)) => return Ok(damaged(&[error]).await),
         histories => histories.map_err(|error| store.failure(&error))?,
     };
     let problems: Vec<Error> = histories.iter().flat_map(|(_, problems)| problems).cloned().collect();
@@ -45,14 +46,14 @@ async fn verify_and_audit(
         if !times.is_empty() {
             say(&format!("{store} has damaged files, but those for the times {times} are whole"));
         }
-        return Ok(damaged(&problems));
+        return Ok(damaged(&problems).await);
     }
-    let moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
     say(&format!(
         "all files of {store} are whole, and it can be restored to any time {}",
-        reader::times(&moment.manifest)
+        reader::times_of(histories.iter().map(|(history, _)| history))
     ));
 
+    let moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
     let copy = TemporaryCopy::restore(&store, moment, LedgerTime(0), Extent::Cluster, workspace).await?;
     let restored = WithScratch(&copy.restored, temporary_scratch());
     Ok(audit_period(&restored, period, progress::show("auditing"))

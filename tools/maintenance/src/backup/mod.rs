@@ -5,11 +5,13 @@
 //! - [`keep`] says what retention drops.
 //! - [`restore`] writes the directories of a new cluster.
 //! - [`audit`] verifies a backup's files, and audits a trial restore, which `temporary` makes.
+//! - `latest` names the latest time that a damaged backup can restore.
 
 pub mod audit;
 mod follow;
 pub mod keep;
 mod keeper;
+mod latest;
 pub mod restore;
 pub(crate) mod temporary;
 

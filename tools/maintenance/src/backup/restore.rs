@@ -1,5 +1,6 @@
 //! Writes the data directories of a new cluster from a backup, and audits them. [`kassa_books::backup::restore`] builds the records.
 
+use super::latest::failure_of_restore;
 use crate::data::layout::Size;
 use crate::data::new_cluster::{self, NewCluster};
 use crate::data::volume::Volume;
@@ -62,8 +63,11 @@ pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>
     let &Options { into, at, pods, shards, keeps_carts, pod, name } = options;
     kassa_client::runtime()?.block_on(async {
         let store = place.open(Use::Read)?;
-        let failure = |error| store.failure(&error);
-        let moment = Moment::open(&store, at).await.map_err(failure)?;
+        let failure = async |error| failure_of_restore(&store, &error, at, keeps_carts).await;
+        let moment = match Moment::open(&store, at).await {
+            Ok(moment) => moment,
+            Err(error) => return Err(failure(error).await.into()),
+        };
         let origin = &moment.manifest.origin;
         let shape = Shape { shards: shards.unwrap_or(origin.shards), keeps_carts };
         let pods = pods.or_else(|| origin.settings.get("cluster.pods")?.parse().ok()).unwrap_or(3);
@@ -89,15 +93,18 @@ pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>
         let workspace = volume.as_ref().map_or_else(|| Workspace::beside(into, &[]), Volume::workspace)?;
         let cluster = NewCluster::create(&config, seed, pod.map(PodId), &workspace)
             .map_err(|error| unwritten(&error))?;
-        let mut restored =
-            restore::restore(&moment, plan(shape, seed), &cluster.disks, progress::show("restoring"))
-                .await
-                .map_err(failure)?;
+        let restored =
+            restore::restore(&moment, plan(shape, seed), &cluster.disks, progress::show("restoring")).await;
         let carts_as_of = Some(moment.carts_as_of()).filter(|scanned| keeps_carts && moment.time > *scanned);
-        // `moment` keeps the backup's newest entries in memory. Free them to make room for the audit.
+        // `moment` keeps the backup's newest entries in memory. Free them to make room for the next step.
         drop(moment);
-        let verdict =
-            audit(&restored, progress::show("auditing")).await.map_err(|error| failure(error.into()))?;
+        let mut restored = match restored {
+            Ok(restored) => restored,
+            Err(error) => return Err(failure(error).await.into()),
+        };
+        let verdict = audit(&restored, progress::show("auditing"))
+            .await
+            .map_err(|error| store.failure(&error.into()))?;
         let Restored { completed, returned, hold_count, .. } = restored;
         let holds = std::mem::take(&mut restored.holds);
         cluster.finish(restored).map_err(|error| unwritten(&error))?;

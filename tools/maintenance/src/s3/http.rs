@@ -3,6 +3,7 @@
 
 use super::repeat::repeat;
 use async_trait::async_trait;
+use hyper::header::CONTENT_LENGTH;
 use hyper::{HeaderMap, Method};
 use kassa_books::backup::MANIFEST;
 use kassa_net::trust::{self, CERTIFICATES, Trust};
@@ -20,6 +21,10 @@ use std::time::Duration;
 pub const REQUEST_WAIT: Duration = Duration::from_secs(120);
 /// The same time-out as in the default client of `object_store`.
 const CONNECT_WAIT: Duration = Duration::from_secs(5);
+
+/// An extension of a request for an object. If the object has more bytes than this, the answer's body is left unread.
+#[derive(Clone, Copy, Debug)]
+pub struct BytesMax(pub u64);
 
 #[derive(Debug)]
 pub struct Connector;
@@ -62,6 +67,7 @@ impl HttpService for Service {
 impl Service {
     /// Sends the request once, and reads the whole answer, so that a body that breaks off counts as a failed request.
     async fn exchange(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let bytes_max = request.extensions().get::<BytesMax>().copied();
         let response = self.send(request).await.map_err(|error| {
             // Failed connections are retried. Change the error's kind, because a retry cannot fix a refused certificate.
             if trust::refusal(&error).is_some() {
@@ -70,6 +76,9 @@ impl Service {
                 error
             }
         })?;
+        if bytes_max.is_some_and(|bytes_max| is_too_long(&response, bytes_max)) {
+            return Ok(response);
+        }
         let (head, body) = response.into_parts();
         let body = body.bytes().await.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
         Ok(HttpResponse::from_parts(head, body.into()))
@@ -109,6 +118,12 @@ impl Service {
         }
         builder.build().map(HttpClient::new).map_err(|why| why.to_string())
     }
+}
+
+/// Whether the answer announces an object of more than `bytes_max` bytes.
+fn is_too_long(response: &HttpResponse, BytesMax(bytes_max): BytesMax) -> bool {
+    let length = response.headers().get(CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse::<u64>().ok());
+    response.status().is_success() && length > Some(bytes_max)
 }
 
 /// Warns once if the answer to an upload shows that the object will expire, and once if the bucket keeps old versions.

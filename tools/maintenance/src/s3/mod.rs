@@ -8,6 +8,8 @@ pub mod errors;
 mod http;
 mod repeat;
 
+pub use http::BytesMax;
+
 use bytes::Bytes;
 use kassa_net::trust;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};

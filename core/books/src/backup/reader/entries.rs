@@ -14,11 +14,16 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
-/// The contents of one of the backup's files with recent entries (the tail), or an error if the file is damaged. Each
-/// shard's entries are encoded like a file of older entries, so that one decoder reads both.
-pub(super) type TailFile = Result<BTreeMap<Shard, Bytes>>;
+/// The contents of one of the backup's files with recent entries (the tail).
+pub(super) struct TailFile {
+    /// Each shard's entries, encoded like a file of older entries, so that one decoder reads both.
+    shards: BTreeMap<Shard, Bytes>,
+    /// The time of the file's newest entry.
+    newest: Option<LedgerTime>,
+}
 
-/// Reads those of the backup's files with recent entries (`tail`, oldest first) that may have entries up to `time`.
+/// Reads those of the backup's files with recent entries (`tail`, oldest first) that may have entries up to `time`. A
+/// damaged file appears as its error.
 ///
 /// Reading stops one file after the first file that has an entry at or after `time`. The backup run that wrote that next
 /// file copied all shards at least up to that entry's time, so later files have only later entries.
@@ -26,19 +31,20 @@ pub(super) async fn read_tail(
     target: &impl Target,
     tail: &[File],
     time: LedgerTime,
-) -> Result<Vec<TailFile>> {
+) -> Result<Vec<Result<TailFile>>> {
     let (mut read, mut is_reached) = (Vec::new(), false);
     for file in tail {
         let is_last = is_reached;
         match ledgers::read_tail(target, std::slice::from_ref(file)).await {
             Ok(shards) => {
-                let mut newest = shards.values().filter_map(|entries| entries.last());
-                is_reached = newest.any(|(_, stored)| Entry::decode(stored).is_ok_and(|it| it.time >= time));
+                let last_entries =
+                    shards.values().filter_map(|entries| Entry::decode(&entries.last()?.1).ok());
+                let newest = last_entries.map(|entry| entry.time).max();
+                is_reached = newest >= Some(time);
                 let as_part = |entries| postcard::to_vec(&entries).expect("entries serialize").into();
-                read.push(Ok(shards
-                    .into_iter()
-                    .map(|(shard, entries)| (shard, as_part(entries)))
-                    .collect_tree()));
+                let shards =
+                    shards.into_iter().map(|(shard, entries)| (shard, as_part(entries))).collect_tree();
+                read.push(Ok(TailFile { shards, newest }));
             }
             Err(error @ Error::Damaged(..)) => read.push(Err(error)),
             Err(error) => return Err(error),
@@ -48,6 +54,31 @@ pub(super) async fn read_tail(
         }
     }
     Ok(read)
+}
+
+/// Reads the shard's ledger as a restore of `moment` does. If a damaged file stops that, returns the earliest time whose restore
+/// reaches the same gap.
+pub(super) async fn find_gap(moment: &Moment<'_, impl Target>, shard: Shard) -> Result<Option<LedgerTime>> {
+    let mut ledger = Ledger::new(moment, shard, moment.first_used(shard));
+    // A restore stops reading at the first entry after its time. So it reads on only from this time on.
+    let mut last_read = moment.horizon();
+    let error = loop {
+        match ledger.read(moment).await {
+            Ok(Some((_, entry))) if entry.time <= moment.time => last_read = entry.time,
+            Ok(_) => return Ok(None),
+            Err(error) => break moment.explain(error).await,
+        }
+    };
+    let Error::Damaged(name, _) = &error else { return Err(error) };
+    Ok(Some(last_read.max(first_time_that_reads(moment, name))))
+}
+
+/// The earliest time for which [`read_tail`] reads the file `name`. Zero if the file is not in the tail.
+fn first_time_that_reads<T>(moment: &Moment<'_, T>, name: &str) -> LedgerTime {
+    let place = moment.history.tail.iter().position(|file| file.name == name).unwrap_or(0);
+    // Reading stops one file after a file that reaches the time, so the file just before `name` does not count.
+    let earlier = moment.tail[..place.saturating_sub(1)].iter().flatten();
+    earlier.filter_map(|file| file.newest).max().map_or(LedgerTime(0), |newest| LedgerTime(newest.0 + 1))
 }
 
 /// The entries of several shards, merged by time. Within one millisecond payment's entries come first, so a decision always comes
@@ -124,7 +155,7 @@ impl<'a> Ledger<'a> {
             }
         }
         pieces.extend(moment.tail.iter().filter_map(|file| match file {
-            Ok(shards) => shards.get(&shard).map(Piece::Tail),
+            Ok(file) => file.shards.get(&shard).map(Piece::Tail),
             Err(error) => Some(Piece::Lost(error)),
         }));
         pieces.reverse();

@@ -342,6 +342,11 @@ impl Target for Store {
     }
 
     async fn claim_manifest(&self, bytes: Bytes) -> Result<bool> {
+        if bytes.len() as u64 > MANIFEST_BYTES_MAX {
+            return Err(Error::Refused(format!(
+                "{MANIFEST} would grow beyond the {MANIFEST_BYTES_MAX} bytes that a restore reads: back up to a new place"
+            )));
+        }
         failpoint::hit("backup.before-manifest");
         let written = self.put_manifest(bytes.clone()).await;
         let is_confirmed = written.is_ok();
@@ -379,6 +384,7 @@ impl Target for Store {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[tokio::test]
     async fn a_file_that_is_longer_than_allowed_is_not_read() {
@@ -387,6 +393,17 @@ mod tests {
         let store = Location::Directory(dir.path().into()).open(Use::Read).unwrap();
         assert_eq!(store.read("file", 4).await, Ok(Some(Content::TooLong { bytes: 5 })));
         assert_eq!(store.read("file", 5).await, Ok(Some(Content::Whole("12345".into()))));
+    }
+
+    #[tokio::test]
+    async fn no_manifest_is_written_that_would_not_be_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Location::Directory(dir.path().into()).open(Use::Write).unwrap();
+        let too_long = Bytes::from(vec![b' '; usize::try_from(MANIFEST_BYTES_MAX).unwrap() + 1]);
+        let longest = too_long.slice(1..);
+        store.replace_manifest(longest.clone()).await.unwrap();
+        assert_matches!(store.replace_manifest(too_long).await, Err(Error::Refused(_)));
+        assert!(store.read(MANIFEST, MANIFEST_BYTES_MAX).await == Ok(Some(Content::Whole(longest))));
     }
 
     #[test]

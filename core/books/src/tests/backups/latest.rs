@@ -7,10 +7,18 @@ use std::collections::BTreeSet;
 fn daily_states() -> Vec<Files> {
     let files = Files::default();
     let mut follower = Follower::start(&files, Level::COMMERCE, None);
-    follower.writer = now(Writer::open(&files, &origin(), Sizes { tail_bytes: 6_000, ..SIZES })).unwrap();
+    let sizes = Sizes { tail_files: 8, tail_bytes: 6_000, ..SIZES };
+    follower.writer = now(Writer::open(&files, &origin(), sizes)).unwrap();
     let mut states = Vec::new();
     for day in 1..=13 {
         follower.pass(1, 2);
+        // Payment is idle during these runs, so its own entries do not tell how far it is copied.
+        for delivery in 1..=3 {
+            follower.shop.0.advance((day + 1) * DAY_MS - 1_000 + 100 * delivery);
+            let key = OpId((1_000 * day + delivery).into());
+            follower.shop.0.stock(&stock::Command::Add { key, item: "cup".into(), units: 1 });
+            follower.run();
+        }
         if day == 2 {
             // The file is lost only until a new history has begun.
             let name = files.names("files/scans/stock").pop().unwrap();
@@ -38,7 +46,7 @@ fn check_latest(files: &Files, case: &str) -> Option<LedgerTime> {
     if let Some(latest) = latest {
         assert_eq!(restore(latest).map(|(days, _)| days), Ok(latest.0 / DAY_MS), "{case}");
     }
-    // The clock of this shop moves in quarters of a day.
+    // Orders and scans are at quarters of a day.
     let quarters = (0..=files.history().until.0 + 1).step_by(usize::try_from(DAY_MS / 4).unwrap());
     let times =
         quarters.chain(latest.map(|latest| latest.0)).flat_map(|it| [it.saturating_sub(1), it, it + 1]);

@@ -5,7 +5,7 @@ pub use kassa_import::ImportArgs;
 use kassa_terminal::fail::{self, Exit};
 
 pub fn run(args: &ImportArgs) -> anyhow::Result<Exit> {
-    let Some(text) = args.counted_at.as_ref().filter(|text| *text != "file") else {
+    let Some(text) = args.options.counted_at.as_ref().filter(|text| *text != "file") else {
         return kassa_import::run(args, None);
     };
     // A repeat after an interruption must mean the same moment, and an evening's count must not be taken as midnight's.

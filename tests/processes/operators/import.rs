@@ -4,12 +4,14 @@ mod advice;
 mod counted_at;
 mod edits;
 mod moves;
+mod nightly;
 mod opening_stock;
 mod preflight;
 mod races;
 mod random;
 mod scopes;
 mod shops;
+mod undo;
 
 use crate::operators::FEW_SHARDS;
 use jiff::Timestamp;

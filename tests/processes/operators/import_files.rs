@@ -187,7 +187,10 @@ fn a_file_that_is_no_table_is_told_so() {
         row 1: several columns are called "price"; rename all but the right one
         row 2: a cell begins with a quote that is not closed; close the quote or remove it
     "#]].assert_eq(&files.map(shown).concat());
-    assert!(dry_run("", "sku,price\n").ends_with("no item follows the header of file.csv\nexit 1\n"));
+    assert!(
+        dry_run("", "sku,price\n")
+            .ends_with("no item with a value to import follows the header of file.csv\nexit 1\n")
+    );
 }
 
 const SHOPIFY: &str = "\

@@ -62,6 +62,11 @@ impl Account {
         std::iter::once((None, self.unnamed_units())).chain(named)
     }
 
+    /// The available units at all locations together.
+    pub fn available_anywhere(&self) -> u64 {
+        self.all_locations().map(|(_, units)| units.available).fold(0, u64::saturating_add)
+    }
+
     const fn unnamed_units(&self) -> Units {
         let Self { on_hand, available, held, committed, version, .. } = *self;
         Units { on_hand, available, held, committed, version }

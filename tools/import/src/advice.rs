@@ -14,5 +14,9 @@ pub const BY_ADJUSTMENT: &str = "in the office or with PUT /v1/items/{sku}/adjus
 pub const COUNTED_AT_CONDITION: &str = "--counted-at is right only for a physical count, or for a system that sees every \
                                         shipment, return and write-off";
 
+/// A cancellation restocks by default, which would put the missing units on sale.
+pub const CANCEL_MISSING_UNITS: &str =
+    r#"cancel only the missing units, without restocking ("restock": false)"#;
+
 pub const OVERWRITE: &str =
     "--overwrite sets all of the file's prices, names and for_sale, which ends recalls";

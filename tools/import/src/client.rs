@@ -10,6 +10,7 @@ use kassa_client::Target;
 use kassa_client::http::{Reply, Request};
 use kassa_client::repeat::{self, Policy, REPEAT_FOR, Repeater};
 use kassa_contract::level::Level;
+use kassa_contract::v1::ROWS_MAX;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -115,15 +116,16 @@ impl Client {
         Ok(written.done.into_iter().map(|row| (row.id, Ok(()))).chain(refused).collect())
     }
 
-    /// Looks up at most 128 ids. Returns the accounts that exist, by id.
+    /// Looks up any number of ids. Returns the accounts that exist, by id.
     pub async fn accounts(
         &self,
         kind: Kind,
         ids: impl Iterator<Item = &str>,
     ) -> anyhow::Result<HashMap<String, Account>> {
         let mut queries: Vec<String> = Vec::new();
-        for parameter in ids.map(|id| format!("id={}", encode(id))) {
-            match queries.last_mut() {
+        for (index, parameter) in ids.map(|id| format!("id={}", encode(id))).enumerate() {
+            // One query may have 128 ids.
+            match queries.last_mut().filter(|_| !index.is_multiple_of(ROWS_MAX)) {
                 Some(last) if last.len() + parameter.len() < URI_BYTES_MAX => last.extend(["&", &parameter]),
                 _ => queries.push(format!("/v1/{kind}s?{parameter}")),
             }

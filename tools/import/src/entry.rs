@@ -13,6 +13,8 @@ pub struct StockEntry {
     pub kind: EntryKind,
     #[serde(deserialize_with = "parsed")]
     pub time: Timestamp,
+    /// The version of the item or location after the change.
+    pub version: u64,
     /// The change of the units on hand.
     #[serde(deserialize_with = "parsed")]
     pub delta: i128,
@@ -36,6 +38,12 @@ pub enum EntryKind {
     /// Units were paid for, whether they have left the stock or wait to be shipped.
     #[serde(rename = "stock.sold", alias = "stock.committed")]
     Sold,
+    /// A shipment was voided, so its units are on hand again.
+    #[serde(rename = "stock.unshipped")]
+    Unshipped,
+    /// Committed units were cancelled without restocking.
+    #[serde(rename = "stock.written_off")]
+    WrittenOff,
     /// Any other step of an order, or a change of the item's settings.
     #[serde(other)]
     Other,
@@ -52,10 +60,14 @@ impl StockEntry {
         self.kind == EntryKind::Opened && self.reason.as_deref() == Some("created")
     }
 
-    /// Whether somebody has set or moved units without an order. An item that is opened with units has them from before the
-    /// ledger, or from test data.
-    pub fn is_adjustment(&self) -> bool {
-        self.kind == EntryKind::Adjusted || (self.kind == EntryKind::Opened && self.delta != 0)
+    /// Whether the entry may correct the books, and so need not mean that units came or left at its time. An item that is opened
+    /// with units has them from before the ledger, or from test data.
+    pub const fn is_correction(&self) -> bool {
+        match self.kind {
+            EntryKind::Adjusted | EntryKind::Unshipped | EntryKind::WrittenOff => true,
+            EntryKind::Opened => self.delta != 0,
+            EntryKind::Sold | EntryKind::Other => false,
+        }
     }
 
     pub fn is_made_by(&self, adjustment_id: &str) -> bool {

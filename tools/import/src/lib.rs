@@ -1,7 +1,8 @@
 //! `kassa import`: items or customers from a CSV file into a running cluster.
 //!
 //! The import does what the file means, or nothing: a doubt ends in the right value, or in a wrong row whose error names the
-//! cause and the way on. A note remains only where kassa errs towards selling less, or has no use for a column.
+//! cause and the way on. What a file does not say changes nothing. A note remains only where kassa errs towards selling less, or
+//! has no use for a column.
 //!
 //! # Layout
 //! | module | job |
@@ -58,11 +59,12 @@ Example:
   kassa import products.csv --id opening-stock --currency EUR
   kassa import products.csv --id nightly --currency EUR --column stock=
   kassa import stocktake.csv --id march-count --location berlin --counted-at \"2026-03-01 18:00\"
-  kassa import wallets.csv --id old-shop --column customer=Email --column balance=Credit
+  kassa import wallets.csv --id old-shop --column customer=Number --column balance=Credit
 
 Items have the columns sku, and price, stock, name or for_sale. Customers have customer and optionally balance. The exports of
 Shopify, WooCommerce and kassa are read as they are. Without --counted-at, a count is opening stock: it is set only for an item
-that has never had units. If any row is wrong, nothing is imported, unless --skip-bad-rows is given.
+that has never had units. An export of Shopify's or WooCommerce's products is the whole catalogue, unless --partial is given.
+If any row is wrong, nothing is imported, unless --skip-bad-rows is given.
 After an interruption, the same command finishes the work and doubles nothing. With tokens, KASSA_TOKEN needs the right `shop`.")]
 pub struct ImportArgs {
     /// The CSV file
@@ -76,11 +78,8 @@ pub struct ImportArgs {
     /// With --dry-run: print each row as it was understood, and the values that it would replace, as JSON Lines
     #[arg(long, requires = "dry_run")]
     print: bool,
-    /// When the counts were true, such as "2026-03-01 18:00", or `file` for the time when the file was written. Later sales and shipments then stay. Only for a physical count, or for a system that sees every shipment, return and write-off
-    #[arg(long, value_name = "TIME")]
-    pub counted_at: Option<String>,
     #[command(flatten)]
-    options: Options,
+    pub options: Options,
     /// Where the cluster is; may be given several times [default: the one in ./kassa-data, else port 8000]
     #[arg(long, value_name = "URL")]
     url: Vec<String>,
@@ -106,11 +105,11 @@ pub fn run(args: &ImportArgs, counted_at: Option<Timestamp>) -> anyhow::Result<E
     let path = args.file.display();
     let source =
         Source::open(&args.file).map_err(|error| fail::usage(format!("{path} cannot be read: {error}")))?;
-    let counted_at = match args.counted_at.as_deref() {
+    let counted_at = match args.options.counted_at.as_deref() {
         Some("file") => Some(time_of_file(&source)?),
         _ => counted_at,
     };
-    let table = match Table::read(source, &args.options) {
+    let mut table = match Table::read(source, &args.options) {
         Ok(table) => table,
         Err(error) => return Ok(refuse(&[error.to_string()], &format!("{path} cannot be used"))),
     };
@@ -129,14 +128,15 @@ pub fn run(args: &ImportArgs, counted_at: Option<Timestamp>) -> anyhow::Result<E
     say_all(table.report.short_listing(Severity::Note));
     say_left_out(&table.report);
     if table.accounts == 0 {
-        return Ok(refuse(&[], &format!("no {} follows the header of {path}", table.header().kind)));
+        let kind = table.header().kind;
+        return Ok(refuse(&[], &format!("no {kind} with a value to import follows the header of {path}")));
     } else if args.dry_run && args.url.is_empty() && args.data.is_none() {
         return show_rows(args, &table);
     }
     let targets = place::shop(&args.url, args.data.as_deref())?;
     kassa_client::runtime()?.block_on(async {
         repeat::reach(&targets).await?;
-        plan_and_apply(args, &table, &Client::new(targets), counted_at).await
+        plan_and_apply(args, &mut table, &Client::new(targets), counted_at).await
     })
 }
 
@@ -171,7 +171,7 @@ fn show_rows(args: &ImportArgs, table: &Table) -> anyhow::Result<Exit> {
 
 async fn plan_and_apply(
     args: &ImportArgs,
-    table: &Table<'_>,
+    table: &mut Table<'_>,
     client: &Client,
     counted_at: Option<Timestamp>,
 ) -> anyhow::Result<Exit> {
@@ -182,9 +182,12 @@ async fn plan_and_apply(
         let why = "--counted-at is in trimmed history, so the later changes are unknown; count again";
         return Err(fail::usage(why).into());
     }
+    table.link(plan::find_linked_items(table, client).await.map_err(stopped)?);
+    say_all(table.describe_links());
     let name = args.id.as_deref().unwrap_or_default();
     let planner = Planner::new(table, client, name, counted_at).await.map_err(stopped)?;
-    let (mut summary, has_outdated_values) = check(args, &planner).await.map_err(stopped)?;
+    let ((mut summary, has_outdated_values), unlisted) =
+        tokio::try_join!(check(args, &planner), planner.unlisted_items()).map_err(stopped)?;
     let unread = table.report.rows(Severity::Wrong);
     if let Some(exit) = refuse_wrong_rows(args, &summary.report, summary.has_imported_any()) {
         return Ok(exit);
@@ -205,12 +208,18 @@ async fn plan_and_apply(
         summary = Summary::default();
         applied = apply::run(&planner, &mut summary).await;
     }
-    say_all(summary.sale_lines());
+    say_all(summary.changes(planner.kind()));
     say_left_out(&summary.report);
+    let mut unlisted_items = 0;
+    if let Some(unlisted) = unlisted {
+        unlisted_items = unlisted.lines().len() as u64;
+        say_all(unlisted.lines());
+        say_all(unlisted.advice(table));
+    }
     applied?;
-    conclude(args, &summary.line(planner.kind(), unread));
+    conclude(args, &summary.line(planner.kind(), unread, unlisted_items));
     let left_out = unread + summary.report.rows(Severity::Wrong) + summary.report.rows(Severity::Reported);
-    Ok(if left_out == 0 { Exit::Done } else { Exit::Wrong })
+    Ok(if left_out + unlisted_items == 0 { Exit::Done } else { Exit::Wrong })
 }
 
 /// Plans the whole file without writing. Also returns whether an unedited value of an export differs from the shop's.
@@ -253,8 +262,8 @@ fn say_left_out(report: &Report) {
     say_all(report.full_listing(Severity::Reported));
 }
 
-fn say_all(lines: impl IntoIterator<Item = String>) {
-    lines.into_iter().for_each(|line| say(&line));
+fn say_all(lines: impl IntoIterator<Item = impl AsRef<str>>) {
+    lines.into_iter().for_each(|line| say(line.as_ref()));
 }
 
 /// Prints the last line. With `--print`, standard output is only for the rows.

@@ -10,6 +10,9 @@ use kassa_contract::v1::check_id;
 #[derive(Args, Clone, Debug, Default)]
 #[group(skip)]
 pub struct Options {
+    /// When the counts were true, such as "2026-03-01 18:00", or `file` for the time when the file was written. Later sales and shipments then stay. Only for a physical count, or for a system that sees every shipment, return and write-off
+    #[arg(long, value_name = "TIME")]
+    pub counted_at: Option<String>,
     /// Take sku, price, stock, customer, balance, currency, location, name or for_sale from the column NAME; may be given several times. FIELD= ignores the field's column. With name=NAME, the file's names replace those in the shop
     #[arg(long = "column", value_name = "FIELD=NAME", value_parser = parse_column)]
     pub(crate) columns: Vec<(Field, String)>,
@@ -58,6 +61,9 @@ pub struct Options {
     /// Create no items for products that Shopify's or WooCommerce's online shop does not sell, such as drafts
     #[arg(long)]
     pub(crate) published_only: bool,
+    /// Say that Shopify's or WooCommerce's export has only a part of what the shop sells. Otherwise each item that is on sale, and that no row names, is reported
+    #[arg(long)]
+    pub(crate) partial: bool,
 }
 
 /// The value of `--currency`, which is `None` for `--currency ''`. The alias hides the inner `Option` from clap, which takes
@@ -127,6 +133,11 @@ impl Options {
     pub(crate) fn means_unnamed(&self, field: Field) -> bool {
         (field == Field::Currency && self.currency == Some(None))
             || (field == Field::Location && self.location.as_deref() == Some(""))
+    }
+
+    /// Whether a flag lets counts change the units of items that have had some.
+    pub(crate) const fn recounts(&self) -> bool {
+        self.counted_at.is_some() || self.force_counts
     }
 
     pub(crate) fn named_currency(&self) -> Option<Currency> {

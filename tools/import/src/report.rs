@@ -1,5 +1,7 @@
 //! What the user is told about a file and its rows.
 
+use kassa_contract::currency::CURRENCIES_MAX;
+use kassa_contract::items::LOCATIONS_MAX;
 use kassa_contract::text;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -145,6 +147,12 @@ fn distinct<'a>(rows: impl IntoIterator<Item = &'a u64>) -> Vec<u64> {
     rows
 }
 
+/// Formats ascending numbers of rows, as in "row 2" or "rows 2, 5-7". Only the first ranges are shown.
+pub fn rows_in_short(rows: &[u64]) -> String {
+    let (_, ranges_max) = SHORT_LISTING;
+    format!("{} {}", if rows.len() == 1 { "row" } else { "rows" }, ranges(rows, ranges_max))
+}
+
 /// Formats ascending numbers, as in "2, 5-7".
 fn ranges(rows: &[u64], ranges_max: usize) -> String {
     let show = |range: &[u64]| match range {
@@ -159,6 +167,16 @@ pub fn list(mut texts: impl Iterator<Item = String>, shown_max: usize) -> String
     let mut shown = Vec::from_iter(texts.by_ref().take(shown_max));
     shown.extend(texts.next().map(|_| "…".to_owned()));
     shown.join(", ")
+}
+
+/// Quotes and joins locations, of which an item has no more than are shown.
+pub fn list_locations<'a>(locations: impl IntoIterator<Item = &'a String>) -> String {
+    list(locations.into_iter().map(|location| quote(location)), LOCATIONS_MAX)
+}
+
+/// Joins the codes of an account's currencies.
+pub fn list_currencies<'a>(codes: impl IntoIterator<Item = &'a String>) -> String {
+    list(codes.into_iter().map(|code| text::escape(code).to_string()), CURRENCIES_MAX)
 }
 
 /// Quotes, escapes and shortens text from the file, for a message of one line.

@@ -29,6 +29,8 @@ pub struct Row {
     pub is_not_stocked: bool,
     /// Shopify or WooCommerce sells the product without keeping count of its units.
     pub is_untracked: bool,
+    /// WooCommerce does not keep count of the units, and a person has marked the product as out of stock.
+    pub is_marked_out_of_stock: bool,
     /// The empty name removes an item's name.
     pub name: Option<Wanted<String>>,
     pub for_sale: Option<Wanted<bool>>,
@@ -40,6 +42,8 @@ pub struct Row {
     pub is_unsold: bool,
     /// `for_sale` is true because Shopify or WooCommerce sells the product.
     pub is_published: bool,
+    /// The file has a column of statuses or types, but does not say whether this product is published.
+    pub lacks_status: bool,
     /// The row is ignored if its item does not exist.
     pub is_optional: bool,
     pub other_ids: Vec<OtherId>,

@@ -2,15 +2,21 @@
 
 use crate::report::{Message, Report, Severity, counted, list, quote};
 use crate::row::Kind;
+use kassa_contract::text::escape;
+
+/// How many of the items that it creates a run names. A first import creates all of them.
+const NEW_ITEMS_NAMED_MAX: usize = 50;
 
 /// What has become of one item or customer.
 #[derive(Default)]
 pub struct Outcome {
     /// Whether any of its rows was imported.
     pub is_imported: bool,
-    pub is_new: bool,
+    /// The account's id, if the import creates it.
+    pub created: Option<String>,
     pub is_changed: bool,
     pub sale_change: Option<SaleChange>,
+    pub price_changes: Vec<PriceChange>,
     /// How many of its counts an earlier run under this `--id` had set.
     pub counted_before: u64,
     pub messages: Vec<Message>,
@@ -22,6 +28,23 @@ pub struct SaleChange {
     pub for_sale: bool,
 }
 
+/// An item that existed has got another price, or its first in this currency.
+pub struct PriceChange {
+    pub sku: String,
+    /// `None` is the unnamed currency.
+    pub currency: Option<String>,
+    pub old: Option<String>,
+    pub new: String,
+}
+
+impl PriceChange {
+    fn line(&self) -> String {
+        let currency = self.currency.as_ref().map(|code| format!(" in {}", escape(code))).unwrap_or_default();
+        let old = escape(self.old.as_deref().unwrap_or("none"));
+        format!("price of {}{currency}: from {old} to {}", quote(&self.sku), self.new)
+    }
+}
+
 #[derive(Default)]
 pub struct Summary {
     /// All accounts so far, also those that were not imported.
@@ -30,6 +53,8 @@ pub struct Summary {
     changed: u64,
     unchanged: u64,
     counted_before: u64,
+    first_created: Vec<String>,
+    price_lines: Vec<String>,
     sale_changes: Vec<SaleChange>,
     pub report: Report,
 }
@@ -39,11 +64,17 @@ impl Summary {
         self.seen += 1;
         match outcome {
             Outcome { is_imported: false, .. } => {}
-            Outcome { is_new: true, .. } => self.new += 1,
+            Outcome { created: Some(id), .. } => {
+                self.new += 1;
+                if self.first_created.len() < NEW_ITEMS_NAMED_MAX {
+                    self.first_created.push(id);
+                }
+            }
             Outcome { is_changed: true, .. } => self.changed += 1,
             Outcome { .. } => self.unchanged += 1,
         }
         self.counted_before += outcome.counted_before;
+        self.price_lines.extend(outcome.price_changes.iter().map(PriceChange::line));
         self.sale_changes.extend(outcome.sale_change);
         self.report.extend(outcome.messages);
     }
@@ -52,8 +83,21 @@ impl Summary {
         self.new + self.changed + self.unchanged > 0
     }
 
-    /// Names each item that was put on sale or taken off sale.
-    pub fn sale_lines(&self) -> Vec<String> {
+    /// Names the first items that were created, each price that was changed, and each item that went on sale or off sale.
+    pub fn changes(&self, kind: Kind) -> impl Iterator<Item = String> {
+        let created = (kind == Kind::Items && self.new > 0).then(|| self.created_line());
+        created.into_iter().chain(self.price_lines.iter().cloned()).chain(self.sale_lines())
+    }
+
+    fn created_line(&self) -> String {
+        let skus = list(self.first_created.iter().map(|sku| quote(sku)), NEW_ITEMS_NAMED_MAX);
+        match self.new - self.first_created.len() as u64 {
+            0 => format!("created: {skus}"),
+            more => format!("created: {skus}, and {more} more"),
+        }
+    }
+
+    fn sale_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (for_sale, title) in [(true, "put on sale"), (false, "taken off sale")] {
             let changes = self.sale_changes.iter().filter(|change| change.for_sale == for_sale);
@@ -65,13 +109,14 @@ impl Summary {
         lines
     }
 
-    /// `unread` is the number of wrong rows that were never planned.
-    pub fn line(&self, kind: Kind, unread: u64) -> String {
+    /// `unread` is the number of wrong rows that were never planned, and `unlisted` that of the items on sale that no row names.
+    pub fn line(&self, kind: Kind, unread: u64, unlisted: u64) -> String {
         let Self { new, changed, unchanged, .. } = self;
         let accounts = counted(new + changed + unchanged, &kind.to_string());
         let further = [
             (self.counted_before, "count", "set before under this --id"),
             (self.report.rows(Severity::Reported), "row", "reported"),
+            (unlisted, "item", "without a row reported"),
             (self.report.rows(Severity::Wrong) + unread, "bad row", "skipped"),
         ];
         let parts = further

@@ -13,7 +13,7 @@ const WOOCOMMERCE: &str = "ID,Type,SKU,Published,Stock,Regular price\n";
 impl Shop {
     /// The import must fail with this advice, and must recommend no flag before it.
     #[track_caller]
-    fn advises(&self, flags: &str, file: impl AsRef<[u8]>, advice: &str) {
+    pub(super) fn advises(&self, flags: &str, file: impl AsRef<[u8]>, advice: &str) {
         self.write_file(file);
         let (code, _, said) = self.import_file(self.port(), flags);
         let before = said.lines().find_map(|line| Some(line.split_once(advice)?.0));
@@ -25,6 +25,7 @@ impl Shop {
             "--allow-similar-ids",
             "--in-addition",
             "--counted-at",
+            "--partial",
         ];
         assert!(
             code == 1 && before.is_some_and(|text| !damaging.iter().any(|it| text.contains(it))),
@@ -41,7 +42,7 @@ impl Shop {
     }
 
     /// All items, each with its prices and its units on hand. Any other item, price or location is damage.
-    fn catalogue(&self) -> Value {
+    pub(super) fn catalogue(&self) -> Value {
         let items = self.json("items?limit=1000");
         let show = |item: &Value| {
             let text = |value: &Value| value.as_str().unwrap().to_owned();
@@ -93,9 +94,14 @@ fn on_reading_a_file() {
         "choose with --column sku=sku",
         "--column=sku=sku",
     );
-    shop.follows("a", "SKU,Sale price,Regular price\nSALE,15,20\n", "give --sale-prices to", "--sale-prices");
+    shop.follows(
+        "a --partial",
+        "SKU,Sale price,Regular price\nSALE,15,20\n",
+        "give --sale-prices to",
+        "--sale-prices",
+    );
     shop.advises("a", "SKU,Date sale price ends,Sale price,Regular price\nSALE,soon,15,20\n", "correct it");
-    shop.accepts("a", "SKU,Date sale price ends,Sale price,Regular price\nSALE,2020-01-01,15,20\n");
+    shop.accepts("a --partial", "SKU,Date sale price ends,Sale price,Regular price\nSALE,2020-01-01,15,20\n");
     shop.advises("a", "sku,price\nSUMMED,7\nTotal,7\n", "delete the row");
     shop.accepts("a", "sku,price\nSUMMED,7\n");
     shop.advises("a", "sku,price\nGOOD,8\nBAD,x\n", "--skip-bad-rows imports the other rows");
@@ -111,7 +117,12 @@ fn on_reading_a_file() {
 fn on_currencies() {
     let shop = Shop::start();
     shop.accepts("a --currency=EUR", "sku,price\nA,1\nB,1\nC,1\nD,1\n");
-    shop.follows("a", "sku,price\nA,2\n", "give --currency EUR", "--currency=EUR");
+    shop.follows(
+        "a",
+        "sku,price\nA,2\n",
+        "in EUR, but the row names no currency; give --currency with",
+        "--currency=EUR",
+    );
     shop.advises("a", "sku,price,currency\nB,3,€\n", "write the code, or name the currency of all rows");
     shop.accepts("a --currency=EUR", "sku,price,currency\nB,3,€\n");
     shop.advises("a --currency=EUR", "sku,price,currency\nC,4,£\n", "write the row's code");
@@ -136,7 +147,12 @@ fn on_locations() {
         "sku,price,stock,location\nA,1,9,berlin\nB,1,9,berlin\nC,1,9,berlin\nD,1,9,\nE,1,9,\nF,1,9,\n",
     );
     let stocktake = format!("b --counted-at={}", shop.now());
-    shop.follows(&stocktake, "sku,stock\nA,8\n", "give --location \"berlin\"", "--location=berlin");
+    shop.follows(
+        &stocktake,
+        "sku,stock\nA,8\n",
+        "at \"berlin\", but the row names no location; give --location with",
+        "--location=berlin",
+    );
     shop.follows(
         &format!("{stocktake} --location=berlin"),
         "sku,stock,location\nB,7,A-01\n",
@@ -145,7 +161,7 @@ fn on_locations() {
     );
     shop.advises(&stocktake, "sku,stock,location\nC,6,Berlin\n", "correct the location");
     shop.advises(&stocktake, "sku,stock,location\nA,8,berlin\nC,6,Berlin\n", "use one spelling");
-    shop.advises(&stocktake, "sku,stock,location\nC,6,Spandau\n", "write \"berlin\" in the file");
+    shop.advises(&stocktake, "sku,stock,location\nC,6,Spandau\n", "write the old name in the file");
     shop.accepts(&stocktake, "sku,stock,location\nA,8,berlin\nC,6,berlin\n");
     shop.follows(&stocktake, "sku,stock,location\nD,5,berlin\n", "give --location ''", "--location=");
     let one_column = "Handle,SKU,COO,berlin\ne,E,,4\n";
@@ -182,7 +198,7 @@ fn on_ids() {
     shop.advises("1 --ids-from-handles=missing", woocommerce.replace(",,", ",POT,"), "make that id the SKU");
     shop.accepts("1 --ids-from-handles=missing", &woocommerce.replace(",,", ",id:13,"));
 
-    let mode = "--ids-from-handles=missing-or-repeated";
+    let mode = "--ids-from-handles=missing-or-repeated --partial";
     shop.accepts(&format!("2 {mode}"), &format!("{SHOPIFY}hat,active,HAT,3,9\n"));
     let copied = format!("{SHOPIFY}hat,active,HAT,3,8\nhat-copy,draft,HAT,0,9\n");
     shop.advises(
@@ -190,11 +206,11 @@ fn on_ids() {
         &copied,
         "give the duplicate a SKU of its own, or keep it a draft and give --ids-from-handles missing,",
     );
-    shop.accepts("2 --ids-from-handles=missing", &copied);
+    shop.accepts("2 --ids-from-handles=missing --partial", &copied);
     shop.advises("2", copied.replace("draft", "active"), "give each product a SKU of its own");
     shop.accepts(&format!("2 {mode}"), &copied.replace("draft,HAT", "draft,CAP"));
     shop.advises("2", "Handle,Variant Price\nhat,7\n", "export it too");
-    shop.accepts("2", "Handle,Variant SKU,Variant Price\nhat,HAT,7\n");
+    shop.accepts("2 --partial", "Handle,Variant SKU,Variant Price\nhat,HAT,7\n");
     shop.advises("2", "sku,price,stock\nhat,7,3\n", "correct the id");
     shop.accepts("2", "sku,price,stock\nHAT,7,3\n");
     let items = json!({"CUP": "12, 5 units", "id:13": "30, 3 units", "HAT": "7, 3 units", "CAP": "9, 0 units, off sale"});
@@ -212,7 +228,10 @@ fn on_products_that_share_a_sku() {
     );
     shop.accepts("1", &english);
 
-    shop.accepts("2 --column=stock=", &format!("{SHOPIFY}hat,active,HAT,3,8\nhat-copy,draft,HAT,0,9\n"));
+    shop.accepts(
+        "2 --column=stock= --partial",
+        &format!("{SHOPIFY}hat,active,HAT,3,8\nhat-copy,draft,HAT,0,9\n"),
+    );
     let original = "Handle,SKU,COO,Leeds\nhat,HAT,,3\n";
     for mode in ["", " --ids-from-handles=missing", " --ids-from-handles=missing-or-repeated"] {
         shop.advises(
@@ -233,8 +252,8 @@ fn on_ids_that_an_earlier_import_has_made() {
     shop.advises("1 --ids-from-handles=missing", &products, "keep --column sku=ID");
     shop.accepts("1 --column=sku=ID", &products);
 
-    shop.accepts("2 --ids-from-handles=missing", &format!("{SHOPIFY}vase,draft,,4,9\n"));
-    let nightly = "nightly --ids-from-handles=missing --column=stock=";
+    shop.accepts("2 --ids-from-handles=missing --partial", &format!("{SHOPIFY}vase,draft,,4,9\n"));
+    let nightly = "nightly --ids-from-handles=missing --column=stock= --partial";
     shop.advises(nightly, format!("{SHOPIFY}vase,active,V-1,4,9\n"), "count both items in the office");
     for (sku, count) in [("vase", 0), ("V-1", 4)] {
         shop.put(
@@ -260,8 +279,18 @@ fn on_counts_without_a_time() {
     let counted = shop.now();
     ["A", "B", "C"].into_iter().for_each(|sku| sell(shop.port(), sku, sku));
 
-    shop.follows("nightly", shopify(2), "give --column stock= to import no counts", "--column=stock=");
-    shop.follows("nightly --stock-status", woocommerce(2), "give --column stock= to", "--column=stock=");
+    shop.follows(
+        "nightly --partial",
+        shopify(2),
+        "give --column stock= to import no counts",
+        "--column=stock=",
+    );
+    shop.follows(
+        "nightly --partial --stock-status",
+        woocommerce(2),
+        "give --column stock= to",
+        "--column=stock=",
+    );
     shop.advises("nightly", "Handle,SKU,COO,Leeds\nd,D,,9\n", "stop importing this file");
     let advice = "give --counted-at with the time of the count, under the same --id";
     shop.follows("count", "sku,stock\nC,8\n", advice, &format!("--counted-at={counted}"));
@@ -270,8 +299,8 @@ fn on_counts_without_a_time() {
     shop.accepts(&format!("recount --counted-at={}", shop.now()), "sku,stock\nC,6\n");
 
     // The next night.
-    shop.accepts("nightly --column=stock=", &shopify(3));
-    shop.accepts("nightly --stock-status --column=stock=", &woocommerce(3));
+    shop.accepts("nightly --partial --column=stock=", &shopify(3));
+    shop.accepts("nightly --partial --stock-status --column=stock=", &woocommerce(3));
     let items =
         json!({"A": "3, 4 units", "B": "3, 4 units", "C": "1, 6 units", "D": "1, 0 units, 5 at Leeds"});
     assert_eq!(shop.catalogue(), items);
@@ -318,16 +347,59 @@ fn on_a_proxy_with_a_prefix() {
 }
 
 #[test]
-fn the_manual_s_undo_of_prices_leaves_an_added_currency_until_that_is_removed() {
+fn on_a_shortfall() {
     let shop = Shop::start();
-    shop.accepts("opening --currency=EUR", "sku,price\nA,1\n");
-    let before = shop.now().to_string();
-    shop.accepts("wrong", "sku,price,currency\nA,2,EUR\nA,3,USD\n");
-    let export = run(&mut shop.plan.operate(0, &["export", "prices", "--to", &before])).printed;
-    shop.accepts("undo --overwrite", &export);
-    assert_eq!(shop.catalogue(), json!({"A": "EUR 1, USD 3, 0 units"}));
-    shop.put("items/A", r#"{"prices": {"EUR": "1"}}"#);
-    assert_eq!(shop.catalogue(), json!({"A": "EUR 1, 0 units"}));
+    shop.accepts("opening --currency=EUR", "sku,price,stock\nLAMP,50,6\n");
+    shop.commit("shipped", "LAMP", 1);
+    shop.put("customers/buyer/orders/shipped/shipments/1", "{}");
+    shop.commit("waiting", "LAMP", 3);
+    let stocktake = format!("count --counted-at={}", shop.now());
+    let advice = "cancel only the missing units, without restocking (\"restock\": false)";
+    shop.advises("forced --force-counts", "sku,stock\nLAMP,1\n", advice);
+    shop.advises(&stocktake, "sku,stock\nLAMP,1\n", advice);
+    let refund = |units: u8, unshipped: bool| {
+        let lines = json!([{"sku": "LAMP", "quantity": units, "restock": !unshipped}]);
+        json!({"lines": lines, "unshipped": unshipped, "reason": "stocktake"}).to_string()
+    };
+    shop.put("customers/buyer/orders/waiting/refunds/1", &refund(2, true));
+    assert_eq!(shop.json("items/LAMP")["available"], 0);
+
+    // The lamp that comes back is not one of the missing ones.
+    shop.put("customers/buyer/orders/shipped/refunds/1", &refund(1, false));
+    shop.accepts(&stocktake, "sku,stock\nLAMP,1\n");
+    assert_eq!(shop.catalogue(), json!({"LAMP": "EUR 50, 2 units"}));
+    shop.accepts(&format!("recount --counted-at={}", shop.now()), "sku,stock\nLAMP,2\n");
+    assert_eq!(shop.json("items/LAMP")["available"], 1);
+}
+
+#[test]
+fn on_a_location_flag_that_no_item_has() {
+    let shop = Shop::start();
+    shop.accepts("opening --location=leeds", "sku,price,stock\nLAMP,50,10\nMUG,7,10\n");
+    let stocktake = format!("count --counted-at={}", shop.now());
+    let advice = "The shop's locations are \"leeds\"; if --location means one of them, correct the flag";
+    shop.advises(&format!("{stocktake} --location=leds"), "sku,stock\nLAMP,9\n", advice);
+    shop.accepts(&format!("{stocktake} --location=leeds"), "sku,stock\nLAMP,9\n");
+
+    let york = format!("{stocktake} --location=york");
+    shop.refuses(&york, "sku,stock\nLAMP,4\n", "give --in-addition once");
+    shop.accepts(&format!("{york} --in-addition"), "sku,stock\nLAMP,4\n");
+    shop.accepts(&york, "sku,stock\nMUG,2\n");
+    let units =
+        json!({"LAMP": "50, 0 units, 9 at leeds, 4 at york", "MUG": "7, 0 units, 10 at leeds, 2 at york"});
+    assert_eq!(shop.catalogue(), units);
+}
+
+#[test]
+fn on_names() {
+    let shop = Shop::start();
+    let file = |title: &str| {
+        format!("Handle,Title,Option1 Value,Variant SKU,Variant Price\nmug,{title},Red,MUG,7\n")
+    };
+    shop.accepts("nightly", &file("Mug"));
+    shop.notes("nightly", &file("Cup"), "--column name=\"Title\" replaces all names");
+    shop.accepts("nightly --column=name=Title", &file("Cup"));
+    assert_eq!(shop.get("items/MUG", "name"), "Cup - Red");
 }
 
 #[test]

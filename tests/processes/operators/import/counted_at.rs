@@ -3,7 +3,7 @@
 use super::{FEW_SHARDS, Shop, proxy_with, sell};
 use jiff::{SignedDuration, Timestamp};
 use kassa_testkit::http::Conn;
-use kassa_testkit::{Plan, eventually, eventually_some, expect, heavy_turn, scratch};
+use kassa_testkit::{Plan, eventually, eventually_some, exchange, expect, heavy_turn, scratch};
 use serde_json::{Value, json};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::SeqCst};
@@ -65,6 +65,21 @@ fn a_later_adjustment_leaves_the_count_out() {
 }
 
 #[test]
+fn a_shipment_that_was_voided_since_leaves_the_count_out() {
+    let shop = Shop::start();
+    shop.accepts("opening --currency=EUR", "sku,price,stock\nLAMP,50,10\n");
+    shop.commit("1", "LAMP", 2);
+    let shipment = "customers/buyer/orders/1/shipments/1";
+    shop.put(shipment, "{}");
+    let name = format!("count --counted-at={}", shop.now());
+    let head = format!("POST /v1/{shipment}/void HTTP/1.1\r\nHost: localhost\r\n");
+    exchange(shop.port(), &head, br#"{"reason": "never left"}"#);
+    shop.reports(&name, "sku,stock\nLAMP,10\n", "a voided shipment");
+    shop.accepts(&format!("recount --counted-at={}", shop.now()), "sku,stock\nLAMP,10\n");
+    assert_eq!(shop.get("items/LAMP", "on_hand"), "10");
+}
+
+#[test]
 fn a_shortfall_takes_all_available_units_even_if_one_is_sold_during_the_write() {
     let shop = Shop::start();
     shop.accepts("opening", "sku,price,stock\nMUG,1,10\n");
@@ -119,7 +134,7 @@ fn the_time_of_a_file_may_be_a_minute_ahead_at_most() {
 #[test]
 fn a_shop_s_export_gets_a_note_with_the_condition() {
     let shop = Shop::start();
-    let name = format!("count --counted-at={}", shop.now());
+    let name = format!("count --partial --counted-at={}", shop.now());
     let condition = "only for a physical count, or for a system that sees every shipment";
     shop.notes(&name, "Variant SKU,Variant Price,Variant Inventory Qty\nA,5,3\n", condition);
     shop.notes(&name, "SKU,Regular price,Stock\nB,5,3\n", condition);

@@ -30,7 +30,7 @@ fn a_move_waits_for_committed_units_and_its_advice_gives_the_right_number() {
     shop.reports(
         "move --force-counts",
         MOVE,
-        "ship or cancel the 3 units and count again, or count 3 there, and 3 fewer where they lie",
+        "If they lie elsewhere, ship them first, or count 3 here, and 3 fewer where they lie",
     );
     shop.reports("move --force-counts", MOVE, "also holds for warehouses that never share units");
     assert_eq!(shop.lamps(), json!([17, {}]));

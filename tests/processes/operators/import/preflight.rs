@@ -17,7 +17,11 @@ fn a_price_needs_the_currency_that_its_item_has() {
     let shop = Shop::with_lamp();
     // A spreadsheet may translate the booleans.
     shop.accepts("unedited", &shop.export_csv("items").replace("false", "FALSCH"));
-    shop.refuses("prices", "sku,price\nLAMP,4.90\nPOT,9\n", "give --currency EUR, or --currency '' if");
+    shop.refuses(
+        "prices",
+        "sku,price\nLAMP,4.90\nPOT,9\n",
+        "give --currency with the one that the file is for, or --currency '' if",
+    );
     shop.refuses("prices", "sku,price,currency\nLAMP,5,\n", "fill in the cell");
     let edited = shop.export_csv("items").replace("LAMP,,", "LAMP,4.90,") + "POT,9\r\n";
     shop.refuses("prices", &edited, "edit `kassa export prices` instead");
@@ -39,7 +43,7 @@ fn a_price_needs_the_currency_that_its_item_has() {
 #[test]
 fn a_count_needs_the_location_that_its_item_has() {
     let (shop, file) = (Shop::with_lamp(), "sku,stock\nLAMP,10\n");
-    shop.refuses("count", file, "give --location \"001\", or --location '' if");
+    shop.refuses("count", file, "give --location with the one that the file is for, or --location '' if");
     assert_eq!(shop.get("items/LAMP", "on_hand"), "0");
     let edited = shop.export_csv("items").replace("LAMP,,0,0,0,0,", "LAMP,,0,0,0,10,");
     shop.refuses("count", &edited, "edit `kassa export locations` instead");
@@ -78,7 +82,7 @@ fn an_unnamed_location_that_has_run_out_is_filled_again() {
 
 #[test]
 fn a_variant_whose_id_changes_opens_no_second_item() {
-    let (shop, name) = (Shop::start(), "a --ids-from-handles=missing-or-repeated");
+    let (shop, name) = (Shop::start(), "a --ids-from-handles=missing-or-repeated --partial");
     let file = |rows: &str| {
         let rows = rows.replace('|', ",4,9\n");
         format!("Handle,Option1 Value,Variant SKU,Variant Inventory Qty,Variant Price\n{rows},4,9\n")

@@ -43,33 +43,27 @@ fn two_overlapping_imports_apply_a_count_once() {
 }
 
 #[test]
-fn an_item_that_sells_before_each_write_is_counted_by_the_fourth() {
-    let (shop, name) = Shop::with_three_mugs_missing();
-    let (code, _, said) =
-        shop.import_file_meanwhile(&name, |write| sell(shop.port(), &write.to_string(), "MUG"));
-    assert_eq!(code, 0, "{said}");
-    assert_eq!(shop.item("MUG"), ["1", "3"]);
-    assert_eq!(shop.import_file(shop.port(), &name).0, 0);
-    assert_eq!(shop.item("MUG"), ["1", "3"]);
-}
-
-#[test]
-fn an_adjustment_just_before_the_write_without_a_version_is_reported() {
-    let (shop, name) = Shop::with_three_mugs_missing();
-    let (code, _, said) = shop.import_file_meanwhile(&name, |write| match write {
-        0..3 => sell(shop.port(), &write.to_string(), "MUG"),
-        _ => shop.put("items/MUG/adjustments/staff", r#"{"count": 4, "reason": "stocktake"}"#),
+fn an_item_that_sells_before_many_writes_is_counted_in_the_first_pause() {
+    let shop = Shop::start();
+    shop.accepts("opening", "sku,price,stock\nMUG,1,100\n");
+    shop.write_file("sku,stock\nMUG,97\n");
+    let name = format!("count --counted-at={}", shop.now());
+    let (code, _, said) = shop.import_file_meanwhile(&name, |write| {
+        if write < 30 {
+            sell(shop.port(), &write.to_string(), "MUG");
+        }
     });
-    assert!(code == 1 && said.contains("may have been applied twice; count it again"), "{said}");
-    shop.reports(&name, "sku,stock\nMUG,7\n", "may have been applied twice");
-    assert_eq!(shop.item("MUG"), ["1", "1"]);
+    assert_eq!(code, 0, "{said}");
+    assert_eq!(shop.item("MUG"), ["1", "67"]);
+    assert_eq!(shop.import_file(shop.port(), &name).0, 0);
+    assert_eq!(shop.item("MUG"), ["1", "67"]);
 }
 
 #[test]
 fn an_adjustment_among_the_sales_still_stops_the_count() {
     let (shop, name) = Shop::with_three_mugs_missing();
     let (code, _, said) = shop.import_file_meanwhile(&name, |write| match write {
-        0..2 => sell(shop.port(), &write.to_string(), "MUG"),
+        0..5 => sell(shop.port(), &write.to_string(), "MUG"),
         _ => shop.put("items/MUG/adjustments/staff", COUNT_OF_STAFF),
     });
     assert!(code == 1 && said.contains("was adjusted after --counted-at"), "{said}");

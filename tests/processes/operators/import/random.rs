@@ -1,5 +1,7 @@
 //! Random files against random shops, which must all keep the import's rules.
 
+mod catalogue;
+mod nights;
 mod trade;
 
 use super::Shop;
@@ -135,7 +137,8 @@ impl Case<'_> {
         let shop = self.trade.shop;
         let (mut items, file) = self.prepare(size);
         let were_stocked = Vec::from_iter(items.iter().map(Item::has_had_units));
-        let name = format!("{} --skip-bad-rows{}", self.id, self.flags);
+        // The shop also has the items of the cases before.
+        let name = format!("{} --skip-bad-rows --partial{}", self.id, self.flags);
         let mut before = self.settle(&items);
         // A dry run is true only on a quiet cluster.
         let dry_run = (shopping == Shopping::Quiet)

@@ -182,6 +182,6 @@ fn level_2_takes_what_it_can_store_and_asks_for_an_upgrade_for_more() {
     assert_eq!(shop.item("MUG"), ["9", "5"]);
 
     let shopify = "Handle,Status,Variant SKU,Variant Price\na,draft,NEW,1\nb,active,CUP,2\n";
-    shop.notes("shopify", shopify, "\"NEW\" is skipped");
+    shop.notes("shopify --partial", shopify, "\"NEW\" is skipped");
     assert!(shop.lacks("NEW") && !shop.lacks("CUP"));
 }

@@ -53,7 +53,7 @@ fn an_item_that_was_on_sale_for_a_moment_is_no_draft() {
     shop.put("items/MUG", r#"{"for_sale": false}"#);
     // These entries fill the first page of the statement.
     (0..12).for_each(|n| shop.put("items/TEA", &format!(r#"{{"name": "Tea {n}"}}"#)));
-    shop.accepts("till --for-sale=keep", &products("active", "active"));
+    shop.accepts("till --for-sale=keep --partial", &products("active", "active"));
     assert_eq!(shop.sells(), [false, true]);
 }
 

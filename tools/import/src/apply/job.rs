@@ -2,20 +2,17 @@
 
 use crate::advice::BY_HAND;
 use crate::client::{Code, Refusal};
-use crate::plan::{Change, Step, Writes};
+use crate::plan::{Change, Periods, Step, Writes};
 use crate::report::Severity;
 use crate::row::{Kind, Row};
 use crate::summary::Outcome;
-use crate::write::{Amount, Key, Settings, Write};
+use crate::write::{Key, Settings, Write};
 use kassa_contract::level::Level;
 use kassa_contract::text::escape;
-use std::collections::HashMap;
 
-/// How often in a row an account's write may fail because the account has changed since its plan, which each sale does.
-const ATTEMPTS_MAX: usize = 20;
-/// After so many changes of a location between a plan and its write, a difference is sent without a version. At 750 sales a
-/// second, only 4 of 100 writes with a version pass.
-const MISMATCHES_MAX: usize = 3;
+/// How often in a row an account's write may fail because the account has changed since its plan, which each sale does. At 750
+/// sales a second, only a few of 100 writes with a version pass.
+pub const ATTEMPTS_MAX: usize = 500;
 /// The version of a location that was just added, whose only entry is its opening.
 const VERSION_OF_NEW_LOCATION: u64 = 1;
 const BUSY: &str = "was being sold just then";
@@ -30,17 +27,17 @@ pub struct Job {
     attempts: usize,
     /// Whether any write was refused for its version.
     has_mismatched: bool,
-    /// For each location, how often it has changed between a plan and the refused write.
-    mismatches: HashMap<Option<String>, usize>,
     has_given_up_settings: bool,
     has_given_up_step: bool,
-    /// The next write does less than was planned, so the rest needs another plan.
-    is_partial: bool,
+    /// The next adjustment takes fewer units than were planned, so the rest needs another plan.
+    takes_fewer_units: bool,
+    /// The next write only takes the item off sale, so its other changes need another plan.
+    sends_recall_alone: bool,
     outcome: Outcome,
 }
 
 /// What a job needs after the answer to its write.
-#[derive(PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub enum Next {
     GoOn,
     PlanAgain,
@@ -57,6 +54,11 @@ impl Job {
 
     pub fn id(&self) -> &str {
         &self.rows()[0].id
+    }
+
+    /// What the last plan has read, for the next one.
+    pub fn take_periods(&mut self) -> Periods {
+        std::mem::take(&mut self.change.periods)
     }
 
     pub fn has_writes(&self) -> bool {
@@ -101,23 +103,22 @@ impl Job {
     /// Records that the last write was made.
     pub fn succeed(&mut self) -> Next {
         self.attempts = 0;
-        self.outcome.is_new |= self.change.before.is_none();
+        self.outcome.created = self.outcome.created.take().or_else(|| self.change.new_id());
         if self.sends_settings() {
             self.outcome.sale_change = self.outcome.sale_change.take().or(self.change.sale_change());
+            self.outcome.price_changes.extend(self.change.price_changes());
             self.outcome.is_changed = true;
             self.change.writes.settings = None;
         }
         if self.change.writes.settings.is_none() {
             self.change.writes.if_version = None;
         }
-        let mut needs_plan = self.is_partial;
+        let needs_plan = self.takes_fewer_units || self.sends_recall_alone;
         if let Some(step) = self.settle_step() {
             self.outcome.is_changed |= step.has_effect();
             if step.opens {
                 self.expect_added_locations();
             }
-            // Only the statement shows whether another adjustment has come before a difference without a version.
-            needs_plan |= step.is_difference() && step.adjustment.if_version.is_none();
             // A new plan finds a shortfall again.
             self.outcome.messages.extend(step.report.filter(|_| !needs_plan));
         }
@@ -156,9 +157,8 @@ impl Job {
     /// lose the race against the buyers again and again.
     fn take_fewer_units(&mut self) {
         let step = &mut self.change.writes.steps[0];
-        step.gain /= 2;
-        step.adjustment.amount = Amount::Delta(step.gain);
-        self.is_partial = true;
+        step.set_delta(step.gain / 2);
+        self.takes_fewer_units = true;
     }
 
     /// Reports the part of the last write that was refused: its adjustment, or its settings.
@@ -196,16 +196,11 @@ impl Job {
         writes.counted_before.retain(|id| !self.settled.contains(id));
         writes.must_not_gain |= self.has_given_up_step;
         writes.hold_back_gains(self.id());
-        self.count_mismatch(&writes.steps);
-        for step in writes.steps.iter_mut().filter(|step| self.sells_too_fast(step)) {
-            step.adjustment.if_version = None;
-        }
 
         let has_recall = writes.settings.as_ref().is_some_and(|it| it.for_sale == Some(false));
         // The item sells too fast for a write with a version. A recall needs none, and must not wait.
-        let sends_recall_alone = has_recall && self.has_mismatched && !is_new && !self.has_given_up_settings;
-        self.is_partial = sends_recall_alone;
-        if sends_recall_alone {
+        self.sends_recall_alone = has_recall && self.has_mismatched && !is_new && !self.has_given_up_settings;
+        if self.sends_recall_alone {
             let recall = Settings { for_sale: Some(false), ..Settings::default() };
             *writes = Writes { settings: Some(recall), has_rows: true, ..Writes::default() };
         } else if self.has_given_up_settings && is_new {
@@ -215,23 +210,22 @@ impl Job {
             writes.settings = None;
             writes.if_version = None;
         }
+        self.keep_taking_fewer_units(&mut writes.steps);
         self.change = change;
     }
 
-    /// Counts a refusal against the step's location, if the new plan has the same step at another version. That plan has then
-    /// found no other adjustment, so orders have caused the mismatch.
-    fn count_mismatch(&mut self, new_steps: &[Step]) {
-        let Some(refused) = self.change.writes.steps.first().filter(|_| self.attempts > 0) else { return };
-        let refused = &refused.adjustment;
-        let again = new_steps.iter().map(|step| &step.adjustment).find(|it| it.id == refused.id);
-        if again.is_some_and(|again| again.if_version != refused.if_version) {
-            *self.mismatches.entry(refused.location.clone()).or_default() += 1;
+    /// A halved delta that was refused for its version stays halved. Otherwise it would pass only if two writes in a row met the
+    /// same version.
+    fn keep_taking_fewer_units(&mut self, new_steps: &mut [Step]) {
+        let halved = self.change.writes.steps.first().filter(|_| self.takes_fewer_units);
+        self.takes_fewer_units = false;
+        if let Some((halved, step)) = halved.zip(new_steps.first_mut())
+            && step.adjustment.id == halved.adjustment.id
+            && step.gain < halved.gain
+        {
+            step.set_delta(halved.gain);
+            self.takes_fewer_units = true;
         }
-    }
-
-    /// Only a difference may go without its version, since it keeps the sales that it has not seen.
-    fn sells_too_fast(&self, step: &Step) -> bool {
-        step.is_difference() && self.mismatches.get(&step.adjustment.location) >= Some(&MISMATCHES_MAX)
     }
 
     pub fn finish(mut self) -> Outcome {
@@ -248,6 +242,7 @@ impl Job {
         let steps = &mut self.change.writes.steps;
         let step = (!steps.is_empty()).then(|| steps.remove(0))?;
         self.settled.push(step.adjustment.id.clone());
+        self.takes_fewer_units = false;
         Some(step)
     }
 }

@@ -1,6 +1,8 @@
 //! The third stage sends the changes, in bulk requests. A row that the cluster refuses is reported, and stops no other.
 
 mod job;
+#[cfg(test)]
+mod tests;
 
 use crate::client::NOT_KASSA;
 use crate::plan::{Change, Planner, Purpose};
@@ -26,7 +28,8 @@ pub async fn run(planner: &Planner<'_>, summary: &mut Summary) -> Result<(), Fai
     planner.each_batch(Purpose::Write, async |changes| send(planner, changes).await, add).await.map_err(
         |error| {
             let all = counted(accounts, &planner.kind().to_string());
-            let advice = "the same command finishes it and doubles nothing";
+            let advice = "the same command finishes it and doubles nothing. The rows that were being written just then may \
+                          have taken effect without being named";
             fail::impossible(format!("{error}\nthe import stopped after {} of {all}; {advice}", summary.seen))
         },
     )
@@ -53,7 +56,7 @@ async fn send(planner: &Planner<'_>, changes: Vec<Change>) -> anyhow::Result<Vec
                 outdated.push(job);
             }
         }
-        let batch = outdated.iter().map(|job| job.rows().to_vec()).collect();
+        let batch = outdated.iter_mut().map(|job| (job.rows().to_vec(), job.take_periods())).collect();
         let changes = planner.plan(batch, Purpose::Predict).await?;
         outdated.into_iter().zip(changes).for_each(|(job, change)| job.follow(change));
     }

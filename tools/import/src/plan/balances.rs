@@ -9,7 +9,7 @@ use super::facts::Decided;
 use crate::currency::TOO_MANY;
 use crate::entry::WalletEntry;
 use crate::options::Field;
-use crate::report::Severity;
+use crate::report::{Severity, list_currencies};
 use crate::row::Row;
 use crate::write::{Amount, adjustment_id};
 use kassa_contract::currency::CURRENCIES_MAX;
@@ -56,9 +56,13 @@ impl Case<'_> {
                 Some(opening) => format!("got {opening} under this --id"),
                 None => format!("exists with a balance of {}", escape(balance)),
             };
-            let other_way = match customer.amounts.keys().next().filter(|_| code.is_none()) {
-                Some(code) => format!(", or name the row's currency, as in --currency {}", escape(code)),
-                None => String::new(),
+            let other_way = if code.is_none() && !customer.amounts.is_empty() {
+                let codes = list_currencies(customer.amounts.keys());
+                format!(
+                    ". The customer has money in {codes}; if the file is for one of these, give it with --currency"
+                )
+            } else {
+                String::new()
             };
             let severity = if wanted.is_edited() { Severity::Wrong } else { Severity::Reported };
             let message = row.message(severity, format!("{STAYS}{other_way}"));

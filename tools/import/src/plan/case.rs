@@ -55,7 +55,8 @@ impl Case<'_> {
             writes.if_version = Some(0);
         }
         let note = self.note_no_units(&rows, &writes);
-        writes.messages.extend(note);
+        let report = self.report_out_of_stock(&rows, &writes);
+        writes.messages.extend(note.into_iter().chain(report));
         Ok(writes)
     }
 
@@ -131,6 +132,11 @@ impl Case<'_> {
 
     pub fn catalog(&self) -> Decided<&Catalog> {
         self.catalog.ok_or(Question::Catalog)
+    }
+
+    pub fn will_be_on_sale(&self, writes: &Writes) -> bool {
+        let planned = writes.settings.as_ref().and_then(|settings| settings.for_sale);
+        planned.or(self.account.and_then(|item| item.for_sale)) != Some(false)
     }
 
     /// Whether the item has units at a location that none of these rows counts.

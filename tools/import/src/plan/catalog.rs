@@ -1,7 +1,9 @@
-//! The ids and locations of the cluster that a file may mean by another name.
+//! The ids and locations of the cluster that a file may mean by another name, and the items that it lacks.
 //!
-//! The cluster cannot search for a similar id, so all accounts are listed, once a file has an id or a location that is new.
+//! The cluster can search for neither. So all accounts are listed if the file is a whole catalogue, or once it has an id or a
+//! location that is new.
 
+use super::unlisted::Unlisted;
 use crate::account::Account;
 use crate::read::Table;
 use crate::report::FileError;
@@ -21,7 +23,7 @@ pub struct Catalog {
     /// The locations of the cluster and of the file, by their folded names.
     location_spellings: BTreeMap<String, BTreeSet<String>>,
     /// The locations that some item has.
-    locations: HashSet<String>,
+    pub locations: BTreeSet<String>,
     /// The file's locations that no item has, and that may be new names of other locations.
     pub renamed_locations: HashMap<String, Renaming>,
     /// Whether the file or the cluster has two ids that differ only in letter case, such as `85123A` and `85123a`. Items that
@@ -29,6 +31,8 @@ pub struct Catalog {
     pub has_case_pair: bool,
     /// Whether one of the file's accounts exists.
     pub has_any_account: bool,
+    /// Empty unless the file is a whole catalogue.
+    pub unlisted: Unlisted,
 }
 
 pub struct FormerItem {
@@ -76,7 +80,7 @@ pub struct CatalogBuilder<'a> {
     file_ids: Vec<Spellings>,
     /// The hashes of the ids that the file's products may have had before.
     other_ids: HashSet<u64>,
-    /// The hash of an id, and a named location at which the file gives that item units. Sorted.
+    /// The hash of an id, and a named location at which the file gives that item units, or counts it under `--location`. Sorted.
     stocked_in_file: Vec<(u64, &'a str)>,
     /// The hashes of the cluster's ids in lower case, without the items that are off sale.
     lowercase_ids: Vec<u64>,
@@ -95,12 +99,14 @@ impl<'a> CatalogBuilder<'a> {
         let mut file_ids = Vec::new();
         let mut other_ids = HashSet::new();
         let mut stocked_in_file = Vec::new();
+        let has_location_flag = table.options().named_location().is_some();
         for rows in table.rows_by_id() {
             let rows = rows?;
             let id = Spellings::of(&rows[0].id);
             for row in &rows {
                 other_ids.extend(row.other_ids.iter().map(|other| hash(&other.id)));
-                let location = row.location.as_ref().filter(|_| row.count() > Some(0));
+                // A sheet for one location that counts 0 under a mistyped name would leave the missing units on sale.
+                let location = row.counted_location().filter(|_| has_location_flag || row.count() > Some(0));
                 if let Some((location, _)) = location.and_then(|it| table.locations.get_key_value(it)) {
                     stocked_in_file.push((id.exact, location.as_str()));
                 }
@@ -122,6 +128,9 @@ impl<'a> CatalogBuilder<'a> {
             self.catalog.has_any_account = true;
             self.look_for_renaming(&account, id.exact);
         } else {
+            if is_for_sale && self.table.is_whole_catalogue() && !self.table.skips(&account.id) {
+                self.catalog.unlisted.add(&account);
+            }
             if !alike.is_empty() {
                 self.catalog.similar_ids.entry(id.folded).or_default().push(account.id.clone());
             }
@@ -162,6 +171,7 @@ impl<'a> CatalogBuilder<'a> {
             catalog.location_spellings.entry(fold(location)).or_default().insert(location.clone());
         }
         catalog.renamed_locations.retain(|location, _| !catalog.locations.contains(location));
+        catalog.unlisted.sort();
         catalog
     }
 }

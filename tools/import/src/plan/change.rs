@@ -1,10 +1,11 @@
 //! What is to be sent for one item or customer.
 
+use super::period::Periods;
 use crate::account::Account;
 use crate::options::Field;
 use crate::report::{Message, Severity, Text};
 use crate::row::Row;
-use crate::summary::{Outcome, SaleChange};
+use crate::summary::{Outcome, PriceChange, SaleChange};
 use crate::write::{Adjustment, Amount, Settings};
 use serde_json::Value;
 
@@ -17,6 +18,8 @@ pub struct Change {
     /// The account as the cluster has it.
     pub before: Option<Account>,
     pub writes: Writes,
+    /// What the plan has read of the item's statements, which a further plan need not read again.
+    pub periods: Periods,
 }
 
 #[derive(Default)]
@@ -79,9 +82,10 @@ impl Step {
         self
     }
 
-    /// Whether the step adds or takes units, instead of setting their number.
-    pub const fn is_difference(&self) -> bool {
-        matches!(self.adjustment.amount, Amount::Delta(_))
+    /// Changes the number of units that a difference adds.
+    pub fn set_delta(&mut self, delta: i128) {
+        self.gain = delta;
+        self.adjustment.amount = Amount::Delta(delta);
     }
 
     /// A step without effect only records that its row is done.
@@ -142,17 +146,43 @@ impl Change {
         Some(SaleChange { sku: self.before.as_ref()?.id.clone(), for_sale })
     }
 
+    /// The prices that change, if the item exists.
+    pub fn price_changes(&self) -> Vec<PriceChange> {
+        let Some((item, settings)) = self.before.as_ref().zip(self.writes.settings.as_ref()) else {
+            return Vec::new();
+        };
+        let unnamed = settings.price.iter().map(|new| (None, item.amount_in(None), new));
+        let named = settings.prices.iter().flatten();
+        let named = named.map(|(code, new)| (Some(code), item.amounts.get(code).map(String::as_str), new));
+        let changed = unnamed.chain(named).filter(|(_, old, new)| *old != Some(new));
+        let change = |(code, old, new): (Option<&String>, Option<&str>, &String)| PriceChange {
+            sku: item.id.clone(),
+            currency: code.cloned(),
+            old: old.map(str::to_owned),
+            new: new.clone(),
+        };
+        changed.map(change).collect()
+    }
+
+    /// The id of the account, unless it exists.
+    pub fn new_id(&self) -> Option<String> {
+        self.before.is_none().then(|| self.rows[0].id.clone())
+    }
+
     /// What comes of the change if the cluster stays as it is.
     pub fn into_outcome(self) -> Outcome {
         let sale_change = self.sale_change();
+        let price_changes = self.price_changes();
+        let created = self.new_id();
         let writes = self.writes;
         let is_changed = writes.settings.is_some() || writes.steps.iter().any(Step::has_effect);
         let reports = writes.steps.into_iter().filter_map(|step| step.report);
         Outcome {
             is_imported: writes.has_rows,
-            is_new: self.before.is_none(),
+            created,
             is_changed,
             sale_change,
+            price_changes,
             counted_before: writes.counted_before.len() as u64,
             messages: writes.messages.into_iter().chain(reports).collect(),
         }

@@ -14,7 +14,7 @@ use super::Case;
 use super::change::{OtherCounts, Step, Writes};
 use super::facts::Decided;
 use crate::account::Units;
-use crate::advice::COUNTED_AT_CONDITION;
+use crate::advice::{CANCEL_MISSING_UNITS, COUNTED_AT_CONDITION};
 use crate::options::Field;
 use crate::read::Format;
 use crate::report::{Severity, counted};
@@ -154,8 +154,9 @@ impl Case<'_> {
             let units = counted(promised, "unit");
             let fewer = promised - count;
             Some(format!(
-                "has {units} held or committed, so its lower count is left out; ship or cancel the {units} and count again, \
-                 or count {promised} there, and {fewer} fewer where they lie"
+                "has {units} held or committed, so its lower count is left out; if units are missing, \
+                 {CANCEL_MISSING_UNITS}, and count again. If they lie elsewhere, ship them first, or count {promised} here, \
+                 and {fewer} fewer where they lie"
             ))
         } else {
             None

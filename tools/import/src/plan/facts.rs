@@ -3,8 +3,10 @@
 //! A lookup costs a request, so it is made only on demand: a decision that lacks a fact returns a [`Question`], and is made
 //! again once that is answered.
 
+use super::period::{Period, Periods};
 use super::statement::{Reach, Statement};
 use crate::entry::{StockEntry, WalletEntry};
+use jiff::Timestamp;
 use std::collections::HashMap;
 
 pub type Decided<T> = Result<T, Question>;
@@ -17,6 +19,8 @@ pub enum Question {
     /// The customer's adjustment with this id.
     WalletAdjustment(String),
     Statement(StatementKey),
+    /// What has happened at a location of the item since this time.
+    Period(Option<String>, Timestamp),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -33,6 +37,7 @@ pub struct Facts {
     pub stock_adjustments: HashMap<String, Option<StockEntry>>,
     pub wallet_adjustments: HashMap<String, Option<WalletEntry>>,
     pub statements: HashMap<StatementKey, Statement>,
+    pub periods: Periods,
 }
 
 impl Facts {
@@ -49,5 +54,9 @@ impl Facts {
     pub fn statement(&self, sku: &str, location: Option<&str>, reach: Reach) -> Decided<&Statement> {
         let key = StatementKey { sku: sku.to_owned(), location: location.map(str::to_owned), reach };
         self.statements.get(&key).ok_or(Question::Statement(key))
+    }
+
+    pub fn period(&self, location: &Option<String>, start: Timestamp) -> Decided<&Period> {
+        self.periods.get(location).ok_or_else(|| Question::Period(location.clone(), start))
     }
 }

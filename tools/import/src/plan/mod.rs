@@ -7,13 +7,14 @@
 //! | module | job |
 //! |---|---|
 //! | this one | asks the cluster; no other module here sends a request |
-//! | `run`, `catalog`, `facts`, `statement` | hold what is known of the run, of all accounts, and of one account |
+//! | `run`, `catalog`, `facts`, `statement`, `period` | hold what is known of the run, of all accounts, and of one account |
 //! | `case` | decides about one account, with the modules below |
 //! | `similar` | refuses an id or a location that exists under another name |
 //! | `scopes` | refuses a currency or a location that would double something |
 //! | `settings`, `balances` | turn prices, names, `for_sale` and balances into a `change` |
 //! | `counts` | does so for counts, with `opening_counts` and `past_counts` |
 //! | `no_units` | notes a product that is for sale, but has nothing to sell |
+//! | `out_of_stock`, `unlisted` | report an item that kassa sells, while the file calls it out of stock, or lacks it |
 
 mod balances;
 mod case;
@@ -23,21 +24,25 @@ mod counts;
 mod facts;
 mod no_units;
 mod opening_counts;
+mod out_of_stock;
 mod past_counts;
+mod period;
 mod run;
 mod scopes;
 mod settings;
 mod similar;
 mod statement;
 #[cfg(test)]
-mod tests;
+pub mod tests;
+mod unlisted;
 
 pub use change::{Change, Step, Writes};
+pub use period::Periods;
 
 use crate::account::Account;
 use crate::client::{Client, PAGE_MAX};
 use crate::entry::StockEntry;
-use crate::read::Table;
+use crate::read::{Table, Variant};
 use crate::row::{Kind, Row};
 use case::Case;
 use catalog::{Catalog, CatalogBuilder};
@@ -48,7 +53,9 @@ use kassa_contract::v1::ROWS_MAX;
 use run::{Run, Sample};
 use serde::de::IgnoredAny;
 use statement::Statement;
+use std::collections::HashMap;
 use tokio::sync::OnceCell;
+use unlisted::Unlisted;
 
 /// Enough batches to keep the pods busy while each request waits for a disk sync.
 const BATCHES_IN_FLIGHT: usize = 8;
@@ -104,29 +111,36 @@ impl<'a> Planner<'a> {
         work: impl AsyncFn(Vec<Change>) -> anyhow::Result<T>,
         mut take: impl FnMut(T),
     ) -> anyhow::Result<()> {
-        let mut accounts = self.run.table.rows_by_id();
-        let next_batch =
-            || Some(Vec::from_iter(accounts.by_ref().take(ROWS_MAX))).filter(|it| !it.is_empty());
-        let plan_and_work = |batch: Vec<_>| async {
-            let batch = batch.into_iter().collect::<Result<_, _>>()?;
-            work(self.plan(batch, purpose).await?).await
-        };
+        let accounts = self.run.table.rows_by_id().map(|rows| Ok((rows?, Periods::new())));
+        let plan_and_work = async |batch: anyhow::Result<_>| work(self.plan(batch?, purpose).await?).await;
         let mut results =
-            stream::iter(std::iter::from_fn(next_batch)).map(plan_and_work).buffered(BATCHES_IN_FLIGHT);
+            stream::iter(batches(accounts)).map(|batch| plan_and_work(batch)).buffered(BATCHES_IN_FLIGHT);
         while let Some(result) = results.next().await {
             take(result?);
         }
         Ok(())
     }
 
-    /// Plans up to 128 accounts, each with all its rows.
-    pub async fn plan(&self, batch: Vec<Vec<Row>>, purpose: Purpose) -> anyhow::Result<Vec<Change>> {
+    /// `None` unless the file is to have all that the shop sells.
+    pub async fn unlisted_items(&self) -> anyhow::Result<Option<&Unlisted>> {
+        if !self.run.table.is_whole_catalogue() {
+            return Ok(None);
+        }
+        Ok(Some(&self.catalog().await?.unlisted))
+    }
+
+    /// Plans up to 128 accounts, each with all its rows, and with the periods that its last plan has read.
+    pub async fn plan(
+        &self,
+        batch: Vec<(Vec<Row>, Periods)>,
+        purpose: Purpose,
+    ) -> anyhow::Result<Vec<Change>> {
         let are_all_new = self.expects_only_new_accounts(purpose);
-        let ids = batch.iter().filter(|_| !are_all_new).map(|rows| rows[0].id.as_str());
+        let ids = batch.iter().filter(|_| !are_all_new).map(|(rows, _)| rows[0].id.as_str());
         let mut accounts = self.client.accounts(self.kind(), ids).await?;
-        let plan_account = |rows: Vec<Row>| {
+        let plan_account = |(rows, earlier): (Vec<Row>, Periods)| {
             let before = accounts.remove(&rows[0].id);
-            self.plan_account(rows, before, purpose)
+            self.plan_account(rows, before, earlier, purpose)
         };
         stream::iter(batch).map(plan_account).buffered(LOOKUPS_IN_FLIGHT).try_collect().await
     }
@@ -146,6 +160,7 @@ impl<'a> Planner<'a> {
         &self,
         rows: Vec<Row>,
         before: Option<Account>,
+        mut earlier: Periods,
         purpose: Purpose,
     ) -> anyhow::Result<Change> {
         let mut facts = Facts::default();
@@ -159,19 +174,25 @@ impl<'a> Planner<'a> {
                 only_checks: purpose == Purpose::Check,
             };
             match case.decide(&rows) {
-                Ok(writes) => return Ok(Change { rows, before, writes }),
+                Ok(writes) => return Ok(Change { rows, before, writes, periods: facts.periods }),
                 // Most accounts have no question, so the large state of a request is allocated only here.
-                Err(question) => Box::pin(self.look_up(question, &rows[0].id, &mut facts)).await?,
+                Err(question) => {
+                    Box::pin(self.look_up(question, &rows[0].id, &mut facts, &mut earlier)).await?
+                }
             }
         }
     }
 
     /// Answers a question about the account with this id. The catalog is shared by all accounts, so the planner keeps it.
-    async fn look_up(&self, question: Question, id: &str, facts: &mut Facts) -> anyhow::Result<()> {
+    async fn look_up(
+        &self,
+        question: Question,
+        id: &str,
+        facts: &mut Facts,
+        earlier: &mut Periods,
+    ) -> anyhow::Result<()> {
         match question {
-            Question::Catalog => {
-                self.catalog.get_or_try_init(|| self.fetch_catalog()).await?;
-            }
+            Question::Catalog => _ = self.catalog().await?,
             Question::StockAdjustment(adjustment) => {
                 let entry = self.client.adjustment(Kind::Items, id, &adjustment).await?;
                 facts.stock_adjustments.insert(adjustment, entry);
@@ -185,8 +206,17 @@ impl<'a> Planner<'a> {
                 self.client.each_entry(&key.sku, key.location.as_deref(), |it| statement.push(it)).await?;
                 facts.statements.insert(key, statement);
             }
+            Question::Period(location, start) => {
+                let mut period = earlier.remove(&location).unwrap_or_default().resumed();
+                self.client.each_entry(id, location.as_deref(), |it| period.push(it, start)).await?;
+                facts.periods.insert(location, period);
+            }
         }
         Ok(())
+    }
+
+    async fn catalog(&self) -> anyhow::Result<&Catalog> {
+        self.catalog.get_or_try_init(|| self.fetch_catalog()).await
     }
 
     async fn fetch_catalog(&self) -> anyhow::Result<Catalog> {
@@ -202,6 +232,36 @@ impl<'a> Planner<'a> {
             }
         }
     }
+}
+
+/// For each id of Shopify's inventory that does not exist because its options are linked to metafields: the item that it means.
+pub async fn find_linked_items(
+    table: &Table<'_>,
+    client: &Client,
+) -> anyhow::Result<HashMap<String, String>> {
+    let link = async |variants: anyhow::Result<Vec<Variant>>| {
+        let mut variants = variants?;
+        let own_items = client.accounts(Kind::Items, variants.iter().map(|it| it.id.as_str())).await?;
+        variants.retain(|variant| !own_items.contains_key(&variant.id));
+        let items = client.accounts(Kind::Items, variants.iter().flat_map(Variant::candidate_ids)).await?;
+        let links = variants.iter().filter_map(|variant| {
+            Some((variant.id.clone(), variant.linked_item(|id| items.contains_key(id))?.to_owned()))
+        });
+        anyhow::Ok(Vec::from_iter(links))
+    };
+    let variants = table.variants_with_labels().map(|variant| Ok(variant?));
+    let links = stream::iter(batches(variants)).map(|batch| link(batch)).buffered(BATCHES_IN_FLIGHT);
+    Ok(links.try_concat().await?.into_iter().collect())
+}
+
+/// Groups the elements into batches that fit into one request.
+fn batches<T>(
+    mut elements: impl Iterator<Item = anyhow::Result<T>>,
+) -> impl Iterator<Item = anyhow::Result<Vec<T>>> {
+    std::iter::from_fn(move || {
+        let batch: anyhow::Result<Vec<T>> = elements.by_ref().take(ROWS_MAX).collect();
+        batch.map(|batch| Some(batch).filter(|it| !it.is_empty())).transpose()
+    })
 }
 
 /// Whether a run under this name has counted the file's first items without their locations.

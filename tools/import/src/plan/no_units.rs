@@ -17,11 +17,10 @@ const INVENTORY_FIRST: &str = ". If its opening stock is in Shopify's inventory,
 impl Case<'_> {
     pub(super) fn note_no_units(&self, rows: &[&Row], writes: &Writes) -> Option<Message> {
         let new_for_sale = writes.settings.as_ref().and_then(|settings| settings.for_sale);
-        let is_for_sale = new_for_sale.or(self.account.and_then(|item| item.for_sale)) != Some(false);
         let goes_on_sale = self.account.is_none() || new_for_sale == Some(true);
         // A nightly run without counts would otherwise name each item that is sold out.
         let is_concerned = self.header().is_of_shop() && (goes_on_sale || self.run.table.has_counts());
-        if !is_concerned || !is_for_sale || self.may_have_units(rows) {
+        if !is_concerned || !self.will_be_on_sale(writes) || self.may_have_units(rows) {
             return None;
         }
         let lacks_locations = self.run.sample.has_only_named_units
@@ -54,8 +53,7 @@ impl Case<'_> {
 
     /// Whether the file counts units, or the item has units that the file's counts cannot take away.
     fn may_have_units(&self, rows: &[&Row]) -> bool {
-        let counts_may_lower = self.run.counted_at.is_some() || self.options().force_counts;
-        let lowering_rows = if counts_may_lower { rows } else { &[] };
+        let lowering_rows = if self.options().recounts() { rows } else { &[] };
         rows.iter().any(|row| row.count() > Some(0)) || self.has_uncounted_units(lowering_rows)
     }
 }

@@ -6,10 +6,9 @@ use super::facts::Decided;
 use crate::entry::WalletEntry;
 use crate::options::Field;
 use crate::read::Inventory;
-use crate::report::{Message, Severity, quote};
+use crate::report::{Message, Severity, list_currencies, list_locations};
 use crate::row::{Kind, Row};
 use kassa_contract::money::Money;
-use kassa_contract::text::escape;
 
 impl Case<'_> {
     /// Checks a row's amount. `rows` has all rows of the account.
@@ -31,9 +30,10 @@ impl Case<'_> {
             let in_file = Vec::from_iter(rows.iter().filter_map(|row| row.money().and(row.currency)));
             // An export of another cluster rightly brings the unnamed price after the named ones.
             let is_doubtful = is_unnamed_by_default && !row.export.is_some_and(|export| export.has_price);
-            let is_omitted = |code: &&String| !in_file.iter().any(|it| it.to_string() == **code);
-            return Ok(account.amounts.keys().find(is_omitted).filter(|_| is_doubtful).map(|code| {
-                lacks_scope(row, Field::Currency, "has its price in", &escape(code), has_column)
+            let is_omitted = |code: &String| !in_file.iter().any(|it| it.to_string() == *code);
+            return Ok((is_doubtful && account.amounts.keys().any(is_omitted)).then(|| {
+                let state = format!("has its price in {}", list_currencies(account.amounts.keys()));
+                lacks_scope(row, Field::Currency, &state, has_column)
             }));
         }
         let has_both = rows.iter().any(|row| row.currency.is_none() && row.money() > Some(Money::ZERO));
@@ -60,29 +60,29 @@ impl Case<'_> {
         };
         let is_outdated = self.run.counted_at.is_none() && row.version.is_some_and(|it| it != item.version);
         let is_left_out = self.is_left_alone(row) || (is_outdated && !self.options().force_counts);
-        let omitted = omitted_locations(item, rows).next();
-        let Some(location) = omitted.filter(|_| item.on_hand == 0 && !is_left_out) else { return Ok(None) };
+        if is_left_out || item.on_hand > 0 || omitted_locations(item, rows).next().is_none() {
+            return Ok(None);
+        }
         // An unnamed location that has merely run out is still in use. And a count that is set already has no further effect.
         if self.has_run_out()? || self.has_set_unnamed_units()? {
             return Ok(None);
         }
         let header = self.header();
-        let is_of_products = header.is_of_shop() && header.inventory.is_none();
-        if is_of_products
+        let state = format!("is stocked at {}", list_locations(item.locations.keys()));
+        if header.is_of_products()
             && self.is_opening_stock(row)
             && !self.options().in_addition
             && self.has_uncounted_units(rows)
         {
             // No location would make this count opening stock.
             let text = format!(
-                "is stocked at {}, but the row names no location; give --column stock= to import no counts, and enter \
-                 deliveries in kassa",
-                quote(location)
+                "{state}, but the row names no location; give --column stock= to import no counts, and enter deliveries in \
+                 kassa"
             );
             return Ok(Some(row.message(Severity::Wrong, text)));
         }
         let has_column = header.location.is_some();
-        Ok(Some(lacks_scope(row, Field::Location, "is stocked at", &quote(location), has_column)))
+        Ok(Some(lacks_scope(row, Field::Location, &state, has_column)))
     }
 
     /// Checks a row's count at a named location.
@@ -151,15 +151,17 @@ impl Case<'_> {
 
 /// Says how to name the currency or location, and how to confirm the unnamed one. In a file with the field's column, or in an
 /// export, a flag would change the other rows too.
-fn lacks_scope(row: &Row, field: Field, state: &str, value: &str, has_column: bool) -> Message {
+///
+/// `state` lists the item's currencies or locations. The advice names none of them, since only the user knows what the file is for.
+fn lacks_scope(row: &Row, field: Field, state: &str, has_column: bool) -> Message {
     let named = if has_column {
         "fill in the cell, or import only such rows with".to_owned()
     } else if row.export.is_some() {
         let table = if field == Field::Currency { "prices" } else { "locations" };
         format!("edit `kassa export {table}` instead, or give")
     } else {
-        format!("give --{field} {value}, or")
+        format!("give --{field} with the one that the file is for, or")
     };
     let advice = format!("{named} --{field} '' if you mean the unnamed {field}");
-    row.message(Severity::Wrong, format!("{state} {value}, but the row names no {field}; {advice}"))
+    row.message(Severity::Wrong, format!("{state}, but the row names no {field}; {advice}"))
 }

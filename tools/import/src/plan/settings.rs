@@ -15,6 +15,7 @@ use kassa_contract::money::Money;
 
 const KEEP_OR_FILE: &str = ". With --for-sale keep, a product that is published again stays off sale with exit code 0. \
                             --for-sale file ends all recalls of the file's items";
+const NO_STATUS: &str = "stays off sale, since the file lacks its status, or that of its product";
 
 impl Case<'_> {
     pub(super) fn plan_settings(&self, rows: &[&Row], writes: &mut Writes) -> Decided<()> {
@@ -34,8 +35,12 @@ impl Case<'_> {
         if writes.settings.as_ref().is_some_and(|settings| is_edited || settings.prices.is_some()) {
             writes.if_version = self.account.map(|item| item.version);
         }
-        let for_sale = rows.iter().find_map(|row| Some((row, row.for_sale.as_ref()?)));
-        for_sale.map_or(Ok(()), |(row, for_sale)| self.plan_for_sale(row, for_sale, writes))
+        if let Some((row, for_sale)) = rows.iter().find_map(|row| Some((row, row.for_sale.as_ref()?))) {
+            self.plan_for_sale(row, for_sale, writes)?;
+        } else if rows[0].lacks_status && !self.will_be_on_sale(writes) {
+            writes.say(Severity::Note, rows[0], NO_STATUS);
+        }
+        Ok(())
     }
 
     fn plan_price(&self, row: &Row, price: &Wanted<Money>, writes: &mut Writes) {
@@ -83,8 +88,12 @@ impl Case<'_> {
             writes.say(Severity::Note, row, "gets no name, which needs cluster level 4; run `kassa upgrade`");
         } else if fills_gap || self.replaces(row, Field::Name, name, is_current, writes) {
             writes.replace(row, Field::Name, current).name = Some(name.value.clone());
-        } else if name.origin == Origin::Offered {
-            let text = "keeps its other name, unless --column name=NAME names the column";
+        } else if let (Origin::Offered, Some(column)) = (&name.origin, &self.header().name) {
+            let text = format!(
+                "keeps its other name. --column name={} replaces all names with the file's, and makes a row with an \
+                 unusable name wrong",
+                quote(&column.name)
+            );
             writes.say(Severity::Note, row, text);
         }
     }

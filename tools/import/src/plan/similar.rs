@@ -7,10 +7,9 @@ use super::case::{Case, omitted_locations};
 use super::catalog::{Catalog, FormerItem, Renaming};
 use super::facts::Decided;
 use crate::advice::{BY_ADJUSTMENT, BY_HAND};
-use crate::report::{Message, Severity, counted, list, quote};
+use crate::report::{Message, Severity, counted, list_locations, quote};
 use crate::row::{Kind, OtherId, Row};
 use crate::spelling::{fold, lowercase};
-use kassa_contract::items::LOCATIONS_MAX;
 use kassa_contract::money::Money;
 use std::collections::BTreeMap;
 
@@ -120,34 +119,37 @@ impl Case<'_> {
         // An export has all locations of an item. If one is gone and another is new, a spreadsheet may have changed the name
         // beyond recognition, as from `3-4` to a date.
         let is_exported = row.export.is_some() && self.header().location.is_some();
-        Ok(meant.or_else(|| omitted().next().filter(|_| is_exported)).map(|meant| {
-            let detail = format!("has no location {}, which may mean {};", quote(location), quote(meant));
+        let meant = if meant.is_none() && is_exported { omitted().collect() } else { Vec::from_iter(meant) };
+        Ok((!meant.is_empty()).then(|| {
+            let one_of = if meant.len() > 1 { "one of " } else { "" };
+            let meant = list_locations(meant);
+            let detail = format!("has no location {}, which may mean {one_of}{meant};", quote(location));
             let text =
                 "correct the location, or give --allow-similar-ids if it is new, which adds it for good";
             row.message(Severity::Wrong, text).with(detail)
         }))
     }
 
-    /// Refuses each row at a location that may be the new name of another, since the units would exist under both names.
-    /// `--location` is exempt: a file for one location names no other anyway.
+    /// Refuses each row at a location that may be another name of an existing one, since the units would exist under both names.
     pub(super) fn check_renamed_location(&self, row: &Row) -> Decided<Option<Message>> {
-        let is_exempt = self.options().in_addition || self.options().named_location().is_some();
-        let Some(location) = row.location.as_ref().filter(|_| row.stock.is_some() && !is_exempt) else {
-            return Ok(None);
-        };
+        let is_checked = row.stock.is_some() && !self.options().in_addition;
+        let Some(location) = row.location.as_ref().filter(|_| is_checked) else { return Ok(None) };
         if self.units(row).is_some() || self.run.sample.locations.contains(location) {
             return Ok(None);
         }
-        Ok(self.catalog()?.renamed_locations.get(location).map(|Renaming { sku, old_locations }| {
+        let catalog = self.catalog()?;
+        Ok(catalog.renamed_locations.get(location).map(|Renaming { sku, old_locations }| {
             let [new, sku] = [location, sku].map(|it| quote(it));
-            let old = list(old_locations.iter().map(|it| quote(it)), LOCATIONS_MAX);
-            let advice = match old_locations.len() {
-                1 => format!("if {new} is that location's new name, write {old} in the file"),
-                _ => format!("if {new} is the new name of one of these, write its old name in the file"),
+            let old = list_locations(old_locations);
+            let advice = if self.options().named_location().is_some() {
+                let all = list_locations(&catalog.locations);
+                format!(". The shop's locations are {all}; if --location means one of them, correct the flag")
+            } else {
+                format!(", which the file does not name; if {new} is a new name of such a location, write the old name in the file")
             };
             let text = format!(
-                "no item has the location {new}, and {sku} has units at {old}, which the file does not name; {advice}. \
-                 --in-addition adds {new} for good, and its units are then for sale beside those at {old}"
+                "no item has the location {new}, and {sku} has units at {old}{advice}. If {new} is a further location, give \
+                 --in-addition once, which adds it for good, and puts its units on sale beside the others"
             );
             Message::new(Severity::Wrong, row.number, text)
         }))

@@ -3,7 +3,6 @@
 //! A statement is read backwards, and only as far as a decision needs it.
 
 use crate::entry::{EntryKind, StockEntry};
-use jiff::Timestamp;
 
 /// How many entries are searched for a change of the units.
 pub const ENTRIES_SEARCHED: usize = 1000;
@@ -13,8 +12,6 @@ pub const ENTRIES_SEARCHED: usize = 1000;
 pub enum Reach {
     /// To the last change of the units that is not the count with this adjustment id.
     OtherChange { own_count: String },
-    /// To this time.
-    Time(Timestamp),
     /// To the last sign that the item was on sale.
     OnSale,
 }
@@ -46,12 +43,6 @@ impl Statement {
             Reach::OtherChange { own_count } => {
                 !is_other_change(&entry, own_count) && self.entries.len() + 1 < ENTRIES_SEARCHED
             }
-            Reach::Time(time) if entry.time < *time => return false,
-            Reach::Time(_) => {
-                // There may be millions of sales, and only the adjustments and the oldest entry matter.
-                self.entries.pop_if(|newer| !newer.is_adjustment());
-                true
-            }
             // A sale settles the question too, and spares the long statement before it.
             Reach::OnSale => entry.for_sale() != Some(true) && entry.kind != EntryKind::Sold,
         };
@@ -82,17 +73,6 @@ impl Statement {
     /// The newest entry that changed the units. Needs [`Reach::OtherChange`].
     pub fn last_change(&self) -> Option<&StockEntry> {
         self.entries.iter().find(|entry| entry.delta != 0)
-    }
-
-    /// The units on hand at the time of [`Reach::Time`], or `None` if nothing has changed since. An account that was created
-    /// later had 0.
-    pub fn on_hand_then(&self) -> Option<i128> {
-        self.entries.last().map(StockEntry::on_hand_before)
-    }
-
-    /// The adjustments since the time of [`Reach::Time`], oldest first.
-    pub fn adjustments(&self) -> impl Iterator<Item = &StockEntry> {
-        self.entries.iter().rev().filter(|entry| entry.is_adjustment())
     }
 
     /// Whether the item was created off sale, and has stayed so. If its first entries are trimmed, it may have been recalled.

@@ -18,6 +18,10 @@ pub struct Group {
     pub messages: Vec<Message>,
     /// The hash of the id, if one of its rows is wrong.
     pub wrong_id: Option<u128>,
+    /// The hash of the id, if the file names it, but no row is left of it.
+    pub skipped_id: Option<u128>,
+    /// The number of the record, if it may be meant for an item, but its id cannot be read.
+    pub row_without_id: Option<u64>,
 }
 
 /// Keeps the rows of an id until its last record is read.
@@ -68,6 +72,7 @@ impl Group {
             self.wrong_id = Some(hash_id(&row.id));
         }
         self.messages.retain(|it| it.severity == Severity::Wrong || !wrong.contains(&it.row));
+        let id = self.rows.first().map(|row| hash_id(&row.id));
         self.rows.retain(|row| {
             let is_blank = ids.header.kind == Kind::Items && row.is_blank();
             if is_blank && !wrong.contains(&row.number) {
@@ -76,6 +81,9 @@ impl Group {
             }
             !is_blank && !wrong.contains(&row.number)
         });
+        if self.rows.is_empty() {
+            self.skipped_id = self.skipped_id.or(id);
+        }
         self
     }
 

@@ -52,11 +52,20 @@ impl Handles {
         values.filter(|value| !value.is_empty() && value != NO_OPTION).collect()
     }
 
-    /// If the id is too long, its end is replaced by a hash of the whole id.
+    /// Shopify gives each variant an option value, also the only variant of a product.
+    pub fn is_variant(&self, record: &Record) -> bool {
+        self.option_columns.iter().any(|column| column.is_filled(record))
+    }
+
     pub fn make_id(&self, header: &Header, record: &Record) -> String {
+        self.id_with_options(header, record, &self.options(header, record))
+    }
+
+    /// If the id is too long, its end is replaced by a hash of the whole id.
+    pub fn id_with_options(&self, header: &Header, record: &Record, options: &[String]) -> String {
         let prefix = if header.format == Format::WooCommerce { "id:" } else { "" };
-        let handle = prefix.to_owned() + &tidy(header, record, &self.column);
-        let id = std::iter::once(handle).chain(self.options(header, record)).collect::<Vec<_>>().join(":");
+        let mut id = prefix.to_owned() + &tidy(header, record, &self.column);
+        id.extend(options.iter().flat_map(|option| [":", option]));
         if id.len() <= ID_BYTES_MAX {
             return id;
         }

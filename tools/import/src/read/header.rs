@@ -73,6 +73,11 @@ impl Header {
         matches!(self.format, Format::Shopify | Format::WooCommerce)
     }
 
+    /// Whether the file is an export of Shopify's or WooCommerce's products, and not of Shopify's inventory.
+    pub const fn is_of_products(&self) -> bool {
+        self.is_of_shop() && self.inventory.is_none()
+    }
+
     pub const fn has_stock_column(&self) -> bool {
         self.stock.is_some() || self.inventory.is_some()
     }

@@ -91,7 +91,8 @@ impl IdReader<'_> {
         self.header.is_of_shop() && self.header.handle.as_ref().is_some_and(|it| *it != self.header.id)
     }
 
-    fn needs_handle(&self, handles: &Handles, record: &Record) -> bool {
+    /// Whether the record's id is made from its handle.
+    pub fn needs_handle(&self, handles: &Handles, record: &Record) -> bool {
         !self.has_own_id(record)
             || handles.repeated_skus.contains(&tidy(self.header, record, &self.header.id))
     }

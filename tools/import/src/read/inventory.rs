@@ -21,7 +21,9 @@ pub enum Inventory {
 #[derive(Clone, Debug, Default)]
 pub struct States {
     /// "On hand (new)", which Shopify exports empty so that the user can fill in a new count.
-    on_hand_new: Option<Column>,
+    pub on_hand_new: Option<Column>,
+    /// The file is the sheet of a stocktake, in which a row without "On hand (new)" was not counted.
+    pub has_only_new_counts: bool,
     on_hand: Option<Column>,
     available: Option<Column>,
     committed: Option<Column>,
@@ -53,6 +55,7 @@ impl Inventory {
             Some(column) => States { available: Some(column.clone()), ..States::default() },
             None => States {
                 on_hand_new: find(&["On hand (new)"]),
+                has_only_new_counts: false,
                 on_hand: find(&["On hand (current)", "On hand"]),
                 available: state("Available"),
                 committed: state("Committed"),
@@ -77,7 +80,8 @@ impl Inventory {
 impl States {
     /// The columns that can give a row's count. The first with a filled cell is used.
     pub fn counts(&self) -> impl Iterator<Item = &Column> {
-        [&self.on_hand_new, &self.on_hand, &self.available].into_iter().flatten()
+        let current = [&self.on_hand, &self.available].into_iter().filter(|_| !self.has_only_new_counts);
+        std::iter::once(&self.on_hand_new).chain(current).flatten()
     }
 
     /// Returns how many of a row's units are for sale, and whether the row also has committed or unavailable units. `read` reads
@@ -89,6 +93,9 @@ impl States {
         use Quantity::{Empty, NotStocked, Units};
         let mut read = |column: &Option<Column>| column.as_ref().map_or(Ok(Empty), &mut read);
         let new = read(&self.on_hand_new)?;
+        if new == Empty && self.has_only_new_counts {
+            return Ok((Empty, false));
+        }
         let on_hand = read(&self.on_hand)?;
         let available = read(&self.available)?;
         let set_aside = match (read(&self.committed)?, read(&self.unavailable)?, on_hand, available) {

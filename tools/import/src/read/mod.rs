@@ -11,6 +11,7 @@
 //! | `rows` | a record to rows, with `id`, `handles`, `scope`, `values`, `number`, `stock`, `name` and `other_ids` for its cells |
 //! | `shop`, `sale`, `export` | the further columns of Shopify, WooCommerce and kassa |
 //! | `groups` | the rows of one id |
+//! | `linked` | the ids that a variant of Shopify's inventory may have in the export of products |
 
 mod column;
 mod export;
@@ -20,6 +21,7 @@ mod header;
 mod id;
 mod inventory;
 mod layout;
+mod linked;
 mod name;
 mod number;
 mod other_ids;
@@ -38,6 +40,7 @@ mod values;
 pub use header::Header;
 pub use inventory::Inventory;
 pub use layout::Format;
+pub use linked::Variant;
 pub use source::Source;
 
 use crate::options::{Field, Options};
@@ -46,7 +49,7 @@ use crate::row::{Kind, Row};
 use groups::{Group, Waiting};
 use kassa_contract::items::LOCATIONS_MAX;
 use rows::RowReader;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use survey::{Survey, hash_id};
 
 /// A file whose rows are checked.
@@ -67,6 +70,12 @@ pub struct Table<'a> {
     pub has_slash: bool,
     /// The hashes of the ids that have a wrong row.
     wrong_ids: HashSet<u128>,
+    /// The hashes of the ids that have a row which is skipped or wrong, and may have no other.
+    skipped_ids: HashSet<u128>,
+    /// The rows that may be meant for an item, but whose ids cannot be read.
+    pub rows_without_id: Vec<u64>,
+    /// For ids of Shopify's inventory that do not exist: the items that they mean.
+    links: HashMap<String, String>,
 }
 
 impl<'a> Table<'a> {
@@ -82,14 +91,18 @@ impl<'a> Table<'a> {
         let mut named_locations =
             HashSet::from_iter(survey.location_columns.iter().map(|(_, name)| name.clone()));
         let mut wrong_ids = HashSet::new();
+        let mut skipped_ids = HashSet::new();
+        let mut rows_without_id = Vec::new();
         let mut accounts = 0;
         let mut has_edits = false;
         let mut has_slash = false;
         for group in groups(&source, &survey) {
             let group = group?;
             named_locations.extend(group.rows.iter().filter_map(|row| row.location.clone()));
-            let Group { rows, messages, wrong_id } = group.settle(survey.ids());
+            let Group { rows, messages, wrong_id, skipped_id, row_without_id } = group.settle(survey.ids());
             wrong_ids.extend(wrong_id);
+            skipped_ids.extend(skipped_id);
+            rows_without_id.extend(row_without_id);
             has_slash |=
                 rows.iter().flat_map(|row| row.location.iter().chain([&row.id])).any(|id| id.contains('/'));
             report.extend(messages);
@@ -109,13 +122,56 @@ impl<'a> Table<'a> {
             has_edits,
             has_slash,
             wrong_ids,
+            skipped_ids,
+            rows_without_id,
+            links: HashMap::new(),
         })
     }
 
     /// Reads the file again, and yields the right rows of each item or customer.
     pub fn rows_by_id(&self) -> impl Iterator<Item = Result<Vec<Row>, FileError>> {
-        let rows = groups(&self.source, &self.survey).map(|group| Ok(group?.settle(self.survey.ids()).rows));
+        let rows = groups(&self.source, &self.survey).map(|group| {
+            let mut rows = group?.settle(self.survey.ids()).rows;
+            if let Some(item) = rows.first().and_then(|row| self.links.get(&row.id)) {
+                rows.iter_mut().for_each(|row| row.id.clone_from(item));
+            }
+            Ok(rows)
+        });
         rows.filter(|rows| !rows.as_ref().is_ok_and(Vec::is_empty))
+    }
+
+    /// The variants of Shopify's inventory that may have other ids in the export of products.
+    pub(crate) fn variants_with_labels(&self) -> impl Iterator<Item = Result<Variant, FileError>> {
+        linked::variants(&self.source, &self.survey)
+    }
+
+    /// From now on, the rows of each of these ids have the id of the item that it means.
+    pub(crate) fn link(&mut self, links: HashMap<String, String>) {
+        for (id, item) in &links {
+            if self.has_wrong_row(id) {
+                self.wrong_ids.insert(hash_id(item));
+            }
+        }
+        self.links = links;
+    }
+
+    pub(crate) fn describe_links(&self) -> Option<String> {
+        let (id, item) = self.links.iter().min()?;
+        let variants = counted(self.links.len() as u64, "variant");
+        let [id, item] = [id, item].map(|it| quote(it));
+        Some(format!(
+            "the options of {variants} are linked to metafields, so that {id} means the item {item}"
+        ))
+    }
+
+    /// Whether the file is to name each item that is on sale.
+    pub(crate) fn is_whole_catalogue(&self) -> bool {
+        self.header().is_of_products() && !self.options().partial
+    }
+
+    /// Whether a row that is skipped or wrong names this id. An id that also has a right row may get either answer.
+    pub(crate) fn skips(&self, id: &str) -> bool {
+        self.skipped_ids.contains(&hash_id(id))
     }
 
     pub(crate) fn has_counts(&self) -> bool {
@@ -172,6 +228,7 @@ impl<'a> Table<'a> {
         if header.row > 1 {
             lines.push(format!("the header is row {}, and all above it is skipped", header.row));
         }
+        lines.extend(self.survey.sale.as_ref().and_then(|sale| sale.describe(self.options())));
         let ignored = list(export::ignored_columns(header).map(|it| quote(&it.name)), LOCATIONS_MAX);
         if !ignored.is_empty() {
             lines.push(format!("edits in these columns are not read: {ignored}"));

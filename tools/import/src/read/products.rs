@@ -16,6 +16,8 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Product {
     pub title: Box<str>,
     pub is_published: Option<bool>,
+    /// WooCommerce keeps count of the parent's units, and derives the stock status of its variations from that number.
+    pub is_tracked: bool,
     /// The product's row is wrong in its width, its quotes or its status.
     is_damaged: bool,
 }
@@ -73,12 +75,18 @@ impl Products {
         };
         for (column, prefix) in self.names.iter().filter(|(it, _)| is_product && it.is_filled(record)) {
             let name = xxh3_64(format!("{prefix}{}", column.text(record)).as_bytes());
-            let first = || Product { title: title.into(), is_published, is_damaged };
+            let is_tracked = shop.is_tracked(record) == Some(true);
+            let first = || Product { title: title.into(), is_published, is_tracked, is_damaged };
             let product = self.by_name.entry(name).or_insert_with(first);
-            if is_published == Some(false) {
+            if is_published == Some(false) || product.is_published.is_none() {
                 product.is_published = is_published;
             }
         }
+    }
+
+    /// Whether the record names a product to which it belongs.
+    pub fn has_reference(&self, record: &Record) -> bool {
+        filled(&self.reference, record).is_some()
     }
 
     /// The product of a variant. `None` if the file lacks it.

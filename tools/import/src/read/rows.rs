@@ -39,9 +39,59 @@ impl<'a> RowReader<'a> {
     pub fn read(&mut self, record: &Record) -> Group {
         let mut messages = Vec::new();
         let rows = self.read_rows(record, &mut messages);
-        let is_wrong = rows.as_ref().is_err_and(|it| it.severity == Severity::Wrong);
-        let wrong_id = is_wrong.then(|| self.file.ids().read(record).ok()).flatten().map(|id| hash_id(&id));
-        Group { rows: or_report(rows, &mut messages), messages, wrong_id }
+        let rows = or_report(rows, &mut messages);
+        if rows.is_empty() {
+            self.without_rows(record, messages)
+        } else {
+            Group { rows, messages, ..Group::default() }
+        }
+    }
+
+    /// The group of a record that is skipped or wrong. It still names its item, unless it has only an image.
+    fn without_rows(&self, record: &Record, messages: Vec<Message>) -> Group {
+        let ids = self.file.ids();
+        let id = ids.read(record).ok().map(|id| hash_id(&id));
+        let is_wrong = messages.iter().any(|message| message.severity == Severity::Wrong);
+        // A parent needs no id. In a record of the wrong shape, the id may have moved into another column.
+        let lacks_id =
+            (id.is_none() && (is_wrong || ids.has_own_id(record))) || self.file.shape.check(record).is_err();
+        Group {
+            rows: Vec::new(),
+            messages,
+            wrong_id: id.filter(|_| is_wrong),
+            skipped_id: id.filter(|_| !self.has_only_image(record)),
+            row_without_id: lacks_id.then_some(record.row),
+        }
+    }
+
+    /// Shopify writes a row for each further image of a product, with the product's handle.
+    fn has_only_image(&self, record: &Record) -> bool {
+        let is_variant = self.file.ids().handles.is_some_and(|handles| handles.is_variant(record));
+        self.lacks_shopify_values(record) && !is_variant
+    }
+
+    /// Whether a record of Shopify's products has neither a SKU, nor a price or a quantity that is read.
+    fn lacks_shopify_values(&self, record: &Record) -> bool {
+        let header = &self.file.header;
+        let has_number = filled(&header.amount, record).or(filled(&header.stock, record)).is_some();
+        let has_values = has_number || self.file.ids().has_own_id(record);
+        header.format == Format::Shopify && header.is_of_products() && !has_values
+    }
+
+    /// Whether the file says that the record's product is published, or that it is not. `own` is what the record's cells say.
+    fn status(&self, record: &Record, own: Option<bool>, product: Option<&Product>) -> Option<bool> {
+        let Survey { header, shop, products, .. } = self.file;
+        let of_product = product.and_then(|product| product.is_published);
+        let is_variation = header.format == Format::WooCommerce
+            && (shop.is_variation(record) || products.has_reference(record));
+        if own == Some(false) || of_product == Some(false) {
+            Some(false)
+        } else if is_variation {
+            // A variation of WooCommerce has a status of its own, which says nothing about its parent's.
+            own.and(of_product)
+        } else {
+            own.or(of_product)
+        }
     }
 
     fn read_rows(&mut self, record: &Record, messages: &mut Vec<Message>) -> Result<Vec<Row>, Message> {
@@ -49,17 +99,16 @@ impl<'a> RowReader<'a> {
         let note = |text: &'static str| Message::new(Severity::Note, record.row, text);
         shape.check(record)?;
         let own_status = shop.is_published(record)?;
-        let has_values = self.file.ids().has_own_id(record)
-            || filled(&header.amount, record).or(filled(&header.stock, record)).is_some();
-        if header.format == Format::Shopify && header.inventory.is_none() && !has_values {
+        if self.has_only_image(record) {
             return Err(note("skipped, with only an image"));
         } else if shop.is_parent(record) {
             return Ok(self.skip_unsold(record, "as a parent product", messages));
         }
         let product = products.of_variant(record)?;
-        let is_draft = own_status == Some(false) || product.is_some_and(|it| it.is_published == Some(false));
-        let empty_price = (header.amount.as_ref())
-            .filter(|column| header.format == Format::WooCommerce && !column.is_filled(record));
+        let status = self.status(record, own_status, product);
+        let is_draft = status == Some(false);
+        let may_lack_price = header.format == Format::WooCommerce || self.lacks_shopify_values(record);
+        let empty_price = header.amount.as_ref().filter(|column| may_lack_price && !column.is_filled(record));
         if is_draft && (options.published_only || empty_price.is_some()) {
             let why =
                 if options.published_only { "since the product is not published" } else { "without a price" };
@@ -73,12 +122,12 @@ impl<'a> RowReader<'a> {
             Some(_) => return Err(note("skipped, without a price")),
             None => {}
         }
-        let is_off_sale = is_draft && options.for_sale != Some(ForSale::All);
-        if is_off_sale {
+        let is_sold = status.map(|is_published| is_published || options.for_sale == Some(ForSale::All));
+        if is_sold == Some(false) {
             messages.push(note("the product is not published, so it is imported as not for sale"));
         }
         messages.extend(shop.notes(record));
-        self.read_values(record, product, is_off_sale, messages)
+        self.read_values(record, product, is_sold, messages)
     }
 
     /// Skips a product that its shop does not sell. Its only row takes an item that exists off sale, and creates none.
@@ -95,11 +144,12 @@ impl<'a> RowReader<'a> {
         vec![Row { other_ids: other_ids::read(self.file, record, &row), ..row }]
     }
 
+    /// `is_sold` is `None` if the file does not say whether its shop sells the product.
     fn read_values(
         &mut self,
         record: &Record,
         product: Option<&Product>,
-        is_draft: bool,
+        is_sold: Option<bool>,
         messages: &mut Vec<Message>,
     ) -> Result<Vec<Row>, Message> {
         let file = self.file;
@@ -109,16 +159,23 @@ impl<'a> RowReader<'a> {
         let location = self.scope.location(record)?;
         let amount = or_report(self.read_amount(record, currency, messages), messages);
         let count = or_report(StockReader { file, values, record, notes: messages }.read(), messages);
+        let is_uncounted = file.shop.is_tracked(record) == Some(false);
+        let is_out_of_stock = file.shop.is_out_of_stock(record);
         let mut row = Row {
             number: record.row,
             amount,
             currency,
             location,
-            is_untracked: file.shop.is_untracked(record),
+            is_untracked: is_uncounted && !is_out_of_stock,
+            is_marked_out_of_stock: is_uncounted
+                && is_out_of_stock
+                && product.is_none_or(|parent| !parent.is_tracked)
+                && file.options.stock_status != Some(false),
             name: or_report(name::read(file, record, product), messages),
-            for_sale: or_report(self.read_for_sale(record, is_draft), messages),
-            is_unsold: is_draft,
-            is_published: !is_draft && filled(&file.header.for_sale, record).is_none(),
+            for_sale: or_report(self.read_for_sale(record, is_sold), messages),
+            is_unsold: is_sold == Some(false),
+            is_published: is_sold == Some(true) && filled(&file.header.for_sale, record).is_none(),
+            lacks_status: is_sold.is_none() && file.shop.has_status(),
             ..Row::default()
         };
         if let Some(count) = count {
@@ -200,8 +257,8 @@ impl<'a> RowReader<'a> {
         Ok(Some(amount))
     }
 
-    fn read_for_sale(&self, record: &Record, is_draft: bool) -> Result<Option<Wanted<bool>>, Message> {
-        let Survey { header, options, export, shop, .. } = self.file;
+    fn read_for_sale(&self, record: &Record, is_sold: Option<bool>) -> Result<Option<Wanted<bool>>, Message> {
+        let Survey { header, options, export, .. } = self.file;
         let wanted = match filled(&header.for_sale, record) {
             Some(column) => export.read(record, column, |column| match column.boolean(record) {
                 None if column.is_filled(record) => {
@@ -209,7 +266,7 @@ impl<'a> RowReader<'a> {
                 }
                 value => Ok(value),
             })?,
-            None => shop.has_status().then_some(Wanted::stated(!is_draft)),
+            None => is_sold.map(Wanted::stated),
         };
         Ok(wanted.map(|wanted| match options.for_sale {
             Some(ForSale::File) => Wanted::stated(wanted.value),

@@ -4,9 +4,12 @@ use super::column::{Column, filled};
 use super::header::Header;
 use super::records::Record;
 use super::values::ValueReader;
-use crate::report::Message;
+use crate::options::Options;
+use crate::report::{Message, quote};
 use crate::row::Kind;
 use jiff::civil::{Date, DateTime, Time};
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ZonedDateTime};
 use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
 
@@ -14,19 +17,36 @@ pub struct SaleColumns {
     pub price: Column,
     starts: Option<Column>,
     ends: Option<Column>,
-    /// This machine's time when the import began. WooCommerce writes the times of its own zone, without naming it.
-    now: DateTime,
+    /// The time when the import began, in this machine's zone. WooCommerce writes the times of its own zone, without naming it.
+    now: ZonedDateTime,
+    /// The value of `TZ`, if that is no time zone.
+    unknown_zone: Option<String>,
 }
 
 impl SaleColumns {
     pub fn find(header: &Header) -> Option<Self> {
         let price = header.column(&["Sale price"]).filter(|column| !header.reads(column))?;
+        let zone = TimeZone::try_system();
         (header.kind == Kind::Items && header.amount.is_some()).then(|| Self {
             price,
             starts: header.column(&["Date sale price starts"]),
             ends: header.column(&["Date sale price ends"]),
-            now: jiff::ZonedDateTime::now().datetime(),
+            unknown_zone: std::env::var("TZ").ok().filter(|_| zone.is_err()),
+            now: Timestamp::now().to_zoned_datetime(zone.unwrap_or(TimeZone::UTC)),
         })
+    }
+
+    /// Names the time zone, if dates are read.
+    pub fn describe(&self, options: &Options) -> Option<String> {
+        let has_dates = self.starts.is_some() || self.ends.is_some();
+        if !has_dates || options.sale_prices == Some(false) || self.unknown_zone.is_some() {
+            return None;
+        }
+        let offset = || format!("UTC{}", self.now.strftime("%:z"));
+        let zone = self.now.time_zone().iana_name().map_or_else(offset, str::to_owned);
+        Some(format!(
+            "the dates of sales are read in the time zone {zone}; if the shop has another, set TZ to its name"
+        ))
     }
 
     /// The price to import. As in WooCommerce, a sale runs if its price is lower, and the time is within its dates.
@@ -41,13 +61,23 @@ impl SaleColumns {
         if flag == Some(false) || !self.price.is_filled(record) {
             return Ok(regular);
         }
+        if let Some((zone, date)) =
+            self.unknown_zone.as_ref().zip(filled(&self.starts, record).or(filled(&self.ends, record)))
+        {
+            let why = format!(
+                "needs a time zone, but TZ is {}, which is none; set TZ to the name of the shop's zone",
+                quote(zone)
+            );
+            return Err(date.wrong(record, why));
+        }
+        let now = self.now.datetime();
         let time = |column, default| {
-            filled(column, record).map(|it| read_time(record, it, default, self.now)).transpose()
+            filled(column, record).map(|it| read_time(record, it, default, now)).transpose()
         };
         let starts = time(&self.starts, Time::MIN);
         let ends = time(&self.ends, Time::MAX);
-        let is_over_or_to_come = starts.as_ref().is_ok_and(|it| it.is_some_and(|it| self.now < it))
-            || ends.as_ref().is_ok_and(|it| it.is_some_and(|it| it < self.now));
+        let is_over_or_to_come = starts.as_ref().is_ok_and(|it| it.is_some_and(|it| now < it))
+            || ends.as_ref().is_ok_and(|it| it.is_some_and(|it| it < now));
         if is_over_or_to_come {
             return Ok(regular);
         }

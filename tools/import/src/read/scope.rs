@@ -33,9 +33,11 @@ impl<'a> ScopeReader<'a> {
             (_, Some(flag)) => format!(
                 "is neither the code nor the sign of {flag}; write the row's code. --column currency= takes all rows as {flag}"
             ),
-            (_, None) => "is not a currency's code of ISO 4217; write the code, or name the currency of all rows, as in \
-                          --currency EUR"
-                .to_owned(),
+            (_, None) => {
+                "is not a currency's code of ISO 4217; write the code, or name the currency of all rows with \
+                          --currency"
+                    .to_owned()
+            }
         };
         Err(column.wrong(record, why))
     }

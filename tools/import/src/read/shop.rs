@@ -73,7 +73,8 @@ impl ShopColumns {
         !self.statuses.is_empty() || self.product_type.is_some()
     }
 
-    /// What the record's own cells say. `None` if they are empty, as in Shopify's later variants of a product.
+    /// What the record's own cells say. One cell can say that a product is not published, but all must say that it is. So the
+    /// answer may be `None`, as it is for Shopify's later variants of a product.
     pub fn is_published(&self, record: &Record) -> Result<Option<bool>, Message> {
         // An external product links to another shop, which sells it.
         let mut is_published = self.has_type(record, "external").then_some(false);
@@ -91,7 +92,8 @@ impl ShopColumns {
             is_published =
                 Some(value.ok_or_else(|| column.wrong(record, why))? && is_published != Some(false));
         }
-        Ok(is_published)
+        let is_complete = self.statuses.iter().all(|column| column.is_filled(record));
+        Ok(is_published.filter(|is_published| !is_published || is_complete))
     }
 
     /// Whether the record is a product of WooCommerce that only groups others.
@@ -99,10 +101,18 @@ impl ShopColumns {
         self.has_type(record, "variable") || self.has_type(record, "grouped")
     }
 
-    /// Whether the record says that its shop sells the product without keeping count of its units.
-    pub fn is_untracked(&self, record: &Record) -> bool {
-        let is_out_of_stock = self.stock_status.as_ref().is_some_and(|it| it.boolean(record) == Some(false));
-        self.tracking.as_ref().is_some_and(|column| !column.is_filled(record)) && !is_out_of_stock
+    /// Whether the record is a variation of WooCommerce, by its type.
+    pub fn is_variation(&self, record: &Record) -> bool {
+        self.has_type(record, "variation")
+    }
+
+    /// Whether the record's shop keeps count of its units. `None` if the file does not say.
+    pub fn is_tracked(&self, record: &Record) -> Option<bool> {
+        self.tracking.as_ref().map(|column| column.is_filled(record))
+    }
+
+    pub fn is_out_of_stock(&self, record: &Record) -> bool {
+        self.stock_status.as_ref().is_some_and(|column| column.boolean(record) == Some(false))
     }
 
     /// The notes about features that the record uses, and kassa lacks.

@@ -44,7 +44,9 @@ impl StockReader<'_> {
         }
         if let Some(Inventory::States(states)) = &header.inventory {
             let (quantity, has_others) = states.for_sale(|column| self.quantity(column))?;
-            if has_others {
+            if quantity == Quantity::Empty && states.has_only_new_counts {
+                self.note(r#"nothing is counted, since "On hand (new)" is empty"#);
+            } else if has_others {
                 self.note("units that are committed or unavailable in Shopify are not counted");
             }
             return Ok(self.count(quantity));

@@ -1,6 +1,6 @@
 //! The first pass over a file, which finds what a single row cannot show. Later passes can then judge each row at once.
 
-use super::column::Column;
+use super::column::{Column, filled};
 use super::export::ExportColumns;
 use super::handles::Handles;
 use super::header::Header;
@@ -69,6 +69,7 @@ impl<'a> Survey<'a> {
             header,
         };
         survey.walk(source)?;
+        survey.look_for_new_counts(source);
         Ok(survey)
     }
 
@@ -81,6 +82,17 @@ impl<'a> Survey<'a> {
     pub fn ids(&self) -> IdReader<'_> {
         let handles = self.options.ids_from_handles.and(self.handles.as_ref());
         IdReader { header: &self.header, options: self.options, handles }
+    }
+
+    /// Staff who fill in "On hand (new)" leave it empty for what they have not counted. Shopify's own number has not seen kassa's
+    /// shipments, so it must not take the place of such a cell. As opening stock, it can undo nothing.
+    fn look_for_new_counts(&mut self, source: &Source) {
+        let mut records = records(source, &self.header, self.options).map_while(Result::ok);
+        if let Some(Inventory::States(states)) = &mut self.header.inventory
+            && self.options.recounts()
+        {
+            states.has_only_new_counts = records.any(|record| filled(&states.on_hand_new, &record).is_some());
+        }
     }
 
     fn walk(&mut self, source: &Source) -> Result<(), FileError> {

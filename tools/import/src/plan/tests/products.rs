@@ -5,7 +5,10 @@ use super::check;
 const WOOCOMMERCE: &str = "ID,Type,SKU,Name,Published,In stock?,Stock,Regular price";
 const SHOPIFY: &str =
     "Handle,Status,Variant SKU,Variant Inventory Tracker,Variant Inventory Qty,Variant Price";
-const NIGHTLY: &str = "--column=stock= --ids-from-handles=missing";
+/// The guards against earlier ids must hold with `--partial` too.
+const NIGHTLY: &str = "--column=stock= --ids-from-handles=missing --partial";
+const CREATED: &str = "create, price 5, if item v0";
+const CREATED_OFF_SALE: &str = "create, price 5, off sale, if item v0";
 
 #[test]
 fn a_product_without_a_price_or_a_parent_takes_its_item_off_sale() {
@@ -30,7 +33,7 @@ fn a_product_without_a_price_or_a_parent_takes_its_item_off_sale() {
     check(
         "--column=price= --column=name=Name",
         "SKU,Regular price,Name",
-        &[("item A, adjust 1", "A,,Mug", "")],
+        &[("item A, adjust 1", "A,,Mug", "name Mug")],
     );
 }
 
@@ -57,19 +60,25 @@ fn an_old_id_blocks_a_new_one_only_if_it_was_on_sale() {
     let row = "vase,draft,V-100,shopify,0,5";
     let blocked = r#"wrong: may have been imported as "vase""#;
     let table = [
-        ("draft vase", row, "off sale"),
+        ("draft vase", row, CREATED_OFF_SALE),
         (
             "draft vase, adjust 2, adjust 4 at leeds",
             row,
-            r#"off sale + reported: "V-100" replaces "vase", which was never on sale. "vase" still has 6 units"#,
+            &format!(
+                r#"{CREATED_OFF_SALE} + reported: "V-100" replaces "vase", which was never on sale. "vase" still has 6 units"#
+            ),
         ),
         ("item vase", row, blocked),
         ("item vase, recall", row, blocked),
         ("draft vase, publish, recall", row, blocked),
         ("draft vase, trim", row, blocked),
-        ("draft vase", "vase,draft,VASE,shopify,0,5", "off sale"),
+        ("draft vase", "vase,draft,VASE,shopify,0,5", CREATED_OFF_SALE),
         ("item vase", "vase,draft,VASE,shopify,0,5", blocked),
-        ("draft v-100, adjust 1", row, r#"off sale + reported: "v-100" still has 1 unit"#),
+        (
+            "draft v-100, adjust 1",
+            row,
+            &format!(r#"{CREATED_OFF_SALE} + reported: "v-100" still has 1 unit"#),
+        ),
         ("item v-100, recall", row, r#"wrong: but "v-100" does"#),
     ];
     check(NIGHTLY, SHOPIFY, &table);
@@ -78,24 +87,28 @@ fn an_old_id_blocks_a_new_one_only_if_it_was_on_sale() {
 #[test]
 fn woocommerce_s_bare_id_is_another_id_of_a_product_with_its_name() {
     let blocked = "wrong: keep --column sku=ID";
-    let created = "note: has no units";
+    let created = "create, price 5, name Mug, if item v0 + note: has no units";
     let table = [
         ("item 13", "13,simple,,Mug,1,1,5,5", blocked),
         ("item 13, named Mug", "13,simple,MUG,Mug,1,1,5,5", blocked),
         ("item 13, named Cup &amp; mug", "13,simple,,Cup_&amp;_mug,1,1,5,5", blocked),
         ("item 13, named Cup & mug", "13,simple,,Cup_&amp;_mug,1,1,5,5", blocked),
         ("item 13, named Lamp", "13,simple,MUG,Mug,1,1,5,5", created),
-        ("item 13", "13,simple,MUG,Mug,1,1,5,5 14,simple,13,Lamp,1,1,5,5", created),
+        ("item 13", "13,simple,MUG,Mug,1,1,5,5 14,simple,13,Lamp,1,1,5,5", &format!("{created} + name Lamp")),
         ("draft 13", "13,simple,MUG,Mug,1,1,5,5", created),
     ];
     check(NIGHTLY, WOOCOMMERCE, &table);
-    check("--column=stock=", WOOCOMMERCE, &[("item 13", "13,simple,MUG,Mug,1,1,5,5", blocked)]);
+    check("--column=stock= --partial", WOOCOMMERCE, &[("item 13", "13,simple,MUG,Mug,1,1,5,5", blocked)]);
     check(
         &format!("{NIGHTLY} --column=sku=ID"),
         WOOCOMMERCE,
         &[("item 13", "13,simple,,Mug,1,1,5,5", blocked)],
     );
-    check("--column=stock= --column=sku=ID", WOOCOMMERCE, &[("item 13", "13,simple,,Mug,1,1,5,5", "")]);
+    check(
+        "--column=stock= --column=sku=ID",
+        WOOCOMMERCE,
+        &[("item 13", "13,simple,,Mug,1,1,5,5", "name Mug")],
+    );
 }
 
 #[test]
@@ -103,21 +116,25 @@ fn another_letter_case_is_wrong_in_a_shop_s_export_even_without_counts() {
     let table = [
         ("item MUG", "mug,active,Mug,shopify,0,5", r#"wrong: but "MUG" does"#),
         ("item MUG, item VASE, draft vase", "mug,active,Mug,shopify,0,5", r#"wrong: but "MUG" does"#),
-        ("item MUG, item 1a, item 1A", "mug,draft,Mug,shopify,0,5", "off sale + note: taken as a new id"),
+        (
+            "item MUG, item 1a, item 1A",
+            "mug,draft,Mug,shopify,0,5",
+            &format!("{CREATED_OFF_SALE} + note: taken as a new id"),
+        ),
     ];
     check(NIGHTLY, SHOPIFY, &table);
-    check("", "sku,price", &[("item MUG", "Mug,5", "note: taken as a new id")]);
+    check("", "sku,price", &[("item MUG", "Mug,5", &format!("{CREATED} + note: taken as a new id"))]);
 }
 
 #[test]
 fn a_run_without_counts_notes_no_units_only_for_what_it_creates_or_puts_on_sale() {
     let row = "a,active,A,shopify,9,5";
     let table = [
-        ("", row, "note: has no units; enter its delivery"),
+        ("", row, &*format!("{CREATED} + note: has no units; enter its delivery")),
         ("draft A", row, "on sale + note: has no units; enter its delivery"),
         ("draft A, adjust 1", row, "on sale"),
         ("item A", row, ""),
-        ("", "a,draft,A,shopify,9,5", "off sale"),
+        ("", "a,draft,A,shopify,9,5", CREATED_OFF_SALE),
     ];
     check(NIGHTLY, SHOPIFY, &table);
 }
@@ -125,18 +142,19 @@ fn a_run_without_counts_notes_no_units_only_for_what_it_creates_or_puts_on_sale(
 #[test]
 fn the_advice_on_a_delivery_names_what_must_come_before_it() {
     let header = "Variant SKU,Variant Price";
-    check("", header, &[("item postage", "A,5", "note: Shopify's inventory, import that file first")]);
+    let inventory_first = format!("{CREATED} + note: Shopify's inventory, import that file first");
+    check("--partial", header, &[("item postage", "A,5", &inventory_first)]);
     let table = [
-        ("item B, adjust 1", "A,5", "note: has no units; enter its delivery"),
-        ("item B, adjust 1 at berlin", "A,5", "note: has no units; add its locations"),
+        ("item B, adjust 1", "A,5", &*format!("{CREATED} + note: has no units; enter its delivery")),
+        ("item B, adjust 1 at berlin", "A,5", &format!("{CREATED} + note: has no units; add its locations")),
     ];
-    check("--column=stock=", header, &table);
+    check("--column=stock= --partial", header, &table);
 }
 
 #[test]
 fn a_large_count_is_advised_only_where_the_row_says_that_the_product_is_untracked() {
-    let untracked = "note: give it a large count";
-    let tracked = "note: enter its delivery";
+    let untracked = &*format!("{CREATED} + note: give it a large count");
+    let tracked = &*format!("{CREATED} + note: enter its delivery");
     for flags in ["", NIGHTLY] {
         check(flags, SHOPIFY, &[("", "a,active,A,,0,5", untracked)]);
         check(

@@ -1,24 +1,23 @@
 //! A shop in memory, which answers the questions of a [`Case`] as a cluster would.
 
+use super::accounts::{Customer, Item};
 use crate::account::Account;
-use crate::entry::{EntryKind, Listing, StockEntry};
 use crate::options::Options;
-use crate::plan::Writes;
 use crate::plan::case::Case;
 use crate::plan::catalog::CatalogBuilder;
 use crate::plan::facts::{Facts, Question};
 use crate::plan::run::{Run, Sample};
 use crate::plan::statement::Statement;
+use crate::plan::{Change, Periods};
 use crate::read::{Source, Table};
-use crate::report::Severity;
+use crate::row::Kind;
 use clap::Parser;
 use jiff::Timestamp;
 use kassa_contract::level::Level;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The `--id` of each import.
-const NAME: &str = "own";
+pub const NAME: &str = "own";
 
 #[derive(Parser)]
 struct Flags {
@@ -29,67 +28,88 @@ struct Flags {
 #[derive(Default)]
 pub struct Shop {
     items: BTreeMap<String, Item>,
+    customers: BTreeMap<String, Customer>,
+    /// The id of the account that was created last.
+    newest: String,
     /// The ledger's time, in seconds. Each event has its own.
     now: i64,
     /// The value of `--counted-at`.
     counted_at: Option<Timestamp>,
 }
 
-#[derive(Default)]
-struct Item {
-    is_off_sale: bool,
-    name: Option<String>,
-    /// The entries of each location, oldest first. The unnamed location is "".
-    statements: BTreeMap<String, Vec<StockEntry>>,
-    trimmed: bool,
-}
-
 /// The plan of all accounts of a file.
+#[derive(Default)]
 pub struct Plan {
-    pub writes: Vec<Writes>,
+    pub changes: Vec<Change>,
+    /// A line for each item that is on sale, and that no row names.
+    pub unlisted: Vec<String>,
     /// How many adjustments and statements were looked up.
     pub lookups: usize,
+    /// How many entries were read for the periods since `--counted-at`.
+    pub entries_read: usize,
 }
 
 impl Shop {
-    /// Plays events, which are separated by commas. An event is about the item that was created last, and about its unnamed
-    /// location unless it ends like `at berlin`.
-    ///
-    /// | event | means |
-    /// |---|---|
-    /// | `item A`, `draft A` | The item is created on sale, or off sale. |
-    /// | `named Mug`, `recall`, `publish` | Its settings change. |
-    /// | `adjust -2` | Staff add or take units. |
-    /// | `own 5`, `own-step -2` | This import has made its first or its second adjustment. |
-    /// | `sell 2`, `return 2` | Units leave or come back with an order. |
-    /// | `idle 3` | So many entries change no units. |
-    /// | `trim` | The item's first entry is trimmed. |
-    /// | `COUNT` | This is the time of `--counted-at`, which the import then gets. |
     pub fn after(events: &str) -> Self {
         let mut shop = Self::default();
-        let mut sku = "";
-        for event in events.split(',').map(str::trim).filter(|event| !event.is_empty()) {
-            shop.now += 1;
-            let time = Timestamp::from_second(shop.now).unwrap();
-            let (event, location) = event.split_once(" at ").unwrap_or((event, ""));
-            let (verb, argument) = event.split_once(' ').unwrap_or((event, ""));
-            if verb == "COUNT" {
-                shop.counted_at = Some(time);
-                continue;
-            }
-            if matches!(verb, "item" | "draft") {
-                sku = argument;
-            }
-            shop.items.entry(sku.to_owned()).or_default().play(verb, argument, location, time);
-        }
+        shop.play(events);
         shop
     }
 
+    /// Plays events, which are separated by commas. An event is about the account that was created last. It is about an item's
+    /// unnamed location unless it ends like `at berlin`.
+    ///
+    /// | event | means |
+    /// |---|---|
+    /// | `item A`, `draft A` | The item is created on sale, or off sale, with a price of 5. |
+    /// | `named Mug`, `recall`, `publish` | Its settings change. |
+    /// | `price 7`, `price 7 EUR`, `unpriced` | It gets a price, or has none in the unnamed currency. |
+    /// | `adjust -2` | Staff add or take units. |
+    /// | `own 5`, `own-step -2` | This import has made its first or its second adjustment. |
+    /// | `sell 2`, `return 2` | Units leave or come back with an order. |
+    /// | `commit 2`, `write-off 2`, `void 2` | Units are paid for, are cancelled without restocking, or are committed again. |
+    /// | `idle 3` | So many entries change no units. |
+    /// | `trim` | The item's first entry is trimmed. |
+    /// | `COUNT` | This is the time of `--counted-at`, which the import then gets. |
+    /// | `customer ann` | The customer is created. |
+    /// | `has 5`, `has 5 EUR` | The wallet has this balance now. |
+    /// | `got 5`, `got 5 EUR` | This import has opened the balance. |
+    pub fn play(&mut self, events: &str) {
+        for event in events.split(',').map(str::trim).filter(|event| !event.is_empty()) {
+            self.now += 1;
+            let time = Timestamp::from_second(self.now).unwrap();
+            let (event, location) = event.split_once(" at ").unwrap_or((event, ""));
+            let (verb, argument) = event.split_once(' ').unwrap_or((event, ""));
+            if matches!(verb, "item" | "draft" | "customer") {
+                argument.clone_into(&mut self.newest);
+            }
+            let id = self.newest.clone();
+            match verb {
+                "COUNT" => self.counted_at = Some(time),
+                "customer" | "has" | "got" => self.customers.entry(id).or_default().play(verb, argument),
+                _ => self.items.entry(id).or_insert_with(Item::new).play(verb, argument, location, time),
+            }
+        }
+    }
+
     pub fn plan(&self, flags: &str, file: &str) -> Plan {
-        let Flags { options } = Flags::parse_from(["import"].into_iter().chain(flags.split_whitespace()));
-        let table = Table::read(Source::Memory(file.into()), &options).unwrap();
-        assert_eq!(table.report.full_listing(Severity::Wrong), [""; 0]);
-        let accounts = Vec::from_iter(self.items.iter().map(|(sku, item)| item.account(sku)));
+        self.plan_again(flags, file, Periods::new())
+    }
+
+    /// `earlier` is what an earlier plan has read of the file's only item.
+    pub fn plan_again(&self, flags: &str, file: &str, mut earlier: Periods) -> Plan {
+        let Flags { mut options } = Flags::parse_from(["import"].into_iter().chain(flags.split_whitespace()));
+        options.counted_at = self.counted_at.map(|time| time.to_string());
+        let mut table = Table::read(Source::Memory(file.into()), &options).unwrap();
+        assert!(
+            options.skip_bad_rows || table.report.rows(crate::Severity::Wrong) == 0,
+            "{:?}",
+            table.report
+        );
+        self.link(&mut table);
+        let items = Vec::from_iter(self.items.iter().map(|(sku, item)| item.account(sku)));
+        let customers = Vec::from_iter(self.customers.iter().map(|(id, customer)| customer.account(id)));
+        let accounts: &[Account] = if table.header().kind == Kind::Items { &items } else { &customers };
         let mut builder = CatalogBuilder::new(&table).unwrap();
         accounts.iter().for_each(|account| builder.add(account.clone()));
         let catalog = builder.finish();
@@ -98,15 +118,15 @@ impl Shop {
             name: NAME,
             counted_at: self.counted_at,
             level: Level::CORRECTIONS,
-            sample: Sample::of(&accounts),
+            sample: Sample::of(&items),
             has_ignored_locations: false,
         };
-        let mut plan = Plan { writes: Vec::new(), lookups: 0 };
+        let mut plan = Plan { unlisted: catalog.unlisted.lines().to_vec(), ..Plan::default() };
         for rows in table.rows_by_id().map(Result::unwrap) {
             let id = &rows[0].id;
             let account = accounts.iter().find(|account| account.id == *id);
             let mut facts = Facts::default();
-            loop {
+            let writes = loop {
                 let case = Case {
                     run: &run,
                     catalog: Some(&catalog),
@@ -116,102 +136,52 @@ impl Shop {
                     only_checks: false,
                 };
                 match case.decide(&rows) {
-                    Ok(writes) => break plan.writes.push(writes),
-                    Err(question) => self.answer(question, id, &mut facts),
+                    Ok(writes) => break writes,
+                    Err(question) => plan.entries_read += self.answer(question, id, &mut facts, &mut earlier),
                 }
                 plan.lookups += 1;
-            }
+            };
+            plan.changes.push(Change { rows, before: account.cloned(), writes, periods: facts.periods });
         }
         plan
     }
 
-    fn answer(&self, question: Question, sku: &str, facts: &mut Facts) {
+    fn link(&self, table: &mut Table) {
+        let exists = |sku: &str| self.items.contains_key(sku);
+        let variants =
+            table.variants_with_labels().map(Result::unwrap).filter(|variant| !exists(&variant.id));
+        let links =
+            variants.filter_map(|it| Some((it.id.clone(), it.linked_item(exists)?.to_owned()))).collect();
+        table.link(links);
+    }
+
+    /// Returns how many entries were read for a period.
+    fn answer(&self, question: Question, id: &str, facts: &mut Facts, earlier: &mut Periods) -> usize {
+        let mut entries_read = 0;
         match question {
-            Question::StockAdjustment(id) => {
-                let mut entries = self.items[sku].statements.values().flatten();
-                facts.stock_adjustments.insert(id.clone(), entries.find(|it| it.is_made_by(&id)).cloned());
+            Question::StockAdjustment(adjustment) => {
+                let entry = self.items[id].adjustment(&adjustment);
+                facts.stock_adjustments.insert(adjustment, entry);
+            }
+            Question::WalletAdjustment(adjustment) => {
+                let entry = self.customers[id].adjustments.get(&adjustment).cloned();
+                facts.wallet_adjustments.insert(adjustment, entry);
             }
             Question::Statement(key) => {
-                let item = &self.items[&key.sku];
-                let entries = &item.statements[key.location.as_deref().unwrap_or_default()];
                 let mut statement = Statement::new(key.reach.clone());
-                for entry in entries.iter().skip(item.trimmed.into()).rev() {
-                    if !statement.push(entry.clone()) {
-                        break;
-                    }
-                }
+                self.items[&key.sku].each_entry(key.location.as_deref(), |entry| statement.push(entry));
                 facts.statements.insert(key, statement);
             }
-            Question::Catalog | Question::WalletAdjustment(_) => panic!("{question:?} is not expected"),
-        }
-    }
-}
-
-impl Item {
-    fn play(&mut self, verb: &str, argument: &str, location: &str, time: Timestamp) {
-        let number = || argument.parse::<i128>().unwrap();
-        let scope = |suffix: &str| Some(format!("{location}{suffix}")).filter(|it| !it.is_empty());
-        let own = |suffix| Some(crate::write::adjustment_id(NAME, scope(suffix).as_deref()));
-        self.open(location, time);
-        match verb {
-            "item" => {}
-            "trim" => self.trimmed = true,
-            "draft" | "recall" | "publish" | "named" => {
-                match verb {
-                    "named" => self.name = Some(argument.to_owned()),
-                    _ => self.is_off_sale = verb != "publish",
-                }
-                let listing = Listing { for_sale: !self.is_off_sale };
-                self.post("", time, EntryKind::Other, 0).item = Some(listing);
+            Question::Period(location, start) => {
+                let mut period = earlier.remove(&location).unwrap_or_default().resumed();
+                self.items[id].each_entry(location.as_deref(), |entry| {
+                    entries_read += 1;
+                    period.push(entry, start)
+                });
+                facts.periods.insert(location, period);
             }
-            "adjust" => {
-                let id = format!("staff-{}", time.as_second());
-                self.post(location, time, EntryKind::Adjusted, number()).adjustment = Some(id);
-            }
-            "own" => self.post(location, time, EntryKind::Adjusted, number()).adjustment = own(""),
-            "own-step" => self.post(location, time, EntryKind::Adjusted, number()).adjustment = own("#1"),
-            "sell" => _ = self.post(location, time, EntryKind::Sold, -number()),
-            "return" => _ = self.post(location, time, EntryKind::Other, number()),
-            "idle" => (0..number()).for_each(|_| _ = self.post(location, time, EntryKind::Other, 0)),
-            _ => panic!("{verb} is no event"),
+            Question::Catalog => panic!("the catalog is given"),
         }
-    }
-
-    fn open(&mut self, location: &str, time: Timestamp) {
-        if !self.statements.contains_key(location) {
-            self.post(location, time, EntryKind::Opened, 0).reason = Some("created".to_owned());
-        }
-    }
-
-    fn post(&mut self, location: &str, time: Timestamp, kind: EntryKind, delta: i128) -> &mut StockEntry {
-        let entries = self.statements.entry(location.to_owned()).or_default();
-        let before = entries.last().map_or(0, |entry| entry.balance);
-        let balance = (i128::from(before) + delta).try_into().unwrap();
-        entries.push_mut(StockEntry {
-            kind,
-            time,
-            delta,
-            balance,
-            adjustment: None,
-            reason: None,
-            item: None,
-        })
-    }
-
-    fn account(&self, sku: &str) -> Account {
-        let units = |entries: &[StockEntry]| {
-            let on_hand = entries[entries.len() - 1].balance;
-            json!({"on_hand": on_hand, "available": on_hand, "held": 0, "committed": 0, "version": entries.len()})
-        };
-        let named = self.statements.iter().filter(|(name, _)| !name.is_empty());
-        let mut item = units(&self.statements[""]);
-        item["locations"] = Value::from_iter(named.map(|(name, entries)| (name.as_str(), units(entries))));
-        item["sku"] = sku.into();
-        item["price"] = "5".into();
-        item["prices"] = json!({});
-        item["has_price"] = true.into();
-        item["for_sale"] = (!self.is_off_sale).into();
-        item["name"] = self.name.clone().into();
-        serde_json::from_value(item).unwrap()
+        entries_read
     }
 }

@@ -1,0 +1,163 @@
+//! The reports of the manual's nightly job, and what comes of their advice.
+
+use super::{Shop, sell};
+use kassa_testkit::{kassa, run};
+use serde_json::json;
+
+const HEADER: &str = "Handle,Title,Status,Variant SKU,Variant Price\n";
+const LAMP: &str = "lamp,Lamp,active,LAMP-1,50\n";
+const MUG: &str = "mug,Mug,active,MUG,7\n";
+const JOB: &str = "nightly --currency=EUR --ids-from-handles=missing --column=stock=";
+
+impl Shop {
+    fn with_lamp_and_mug() -> Self {
+        let shop = Self::start();
+        shop.notes(JOB, &format!("{HEADER}{LAMP}{MUG}"), "created: \"LAMP-1\", \"MUG\"\n");
+        shop.accepts("opening", "sku,location,stock\nLAMP-1,,2\nLAMP-1,berlin,8\n");
+        shop
+    }
+}
+
+#[test]
+fn the_item_of_a_changed_sku_is_reported_until_staff_have_moved_its_units() {
+    let shop = Shop::with_lamp_and_mug();
+    shop.commit("paid", "LAMP-1", 1);
+    let file = format!("{HEADER}lamp,Lamp,active,DL-27,65\nmug,Mug,active,MUG,0\n");
+    let summary = "2 items: 1 new, 1 changed, 0 unchanged; 1 item without a row reported";
+    let foreseen =
+        shop.import(&format!("{JOB} --dry-run"), &file, 1, &format!("{summary}; nothing was imported"));
+    let said = shop.import(JOB, &file, 1, summary);
+    assert_eq!(foreseen, said);
+    expect_test::expect![[r#"
+        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", no stock, name from "Title", in EUR
+        kassa: row 2: "DL-27" is for sale, but has no units; enter its delivery in the office or with PUT /v1/items/{sku}/adjustments/{id}
+        kassa: created: "DL-27"
+        kassa: price of "MUG" in EUR: from 7 to 0
+        kassa: no row names "LAMP-1", which is on sale with 9 available units (1 without a location, 8 at "berlin")
+        kassa: an item that no row names stays on sale at its old price. If the export came in several files, join them under one header. If the product is gone or has a new id, take the item off sale in the office or with PUT /v1/items/{sku}. For a new id, also give the new item the old one's locations, and move the available units by two adjustments with "delta" at each location. --partial says that the file has only a part of what the shop sells, and turns this check off
+    "#]].assert_eq(&said);
+    assert_eq!(shop.catalogue()["LAMP-1"], "EUR 50, 2 units, 8 at berlin");
+
+    shop.put("items/LAMP-1", r#"{"for_sale": false}"#);
+    shop.put("items/DL-27", r#"{"locations": ["berlin"]}"#);
+    for (location, units) in [("", 1), ("berlin", 8)] {
+        for (sku, delta) in [("LAMP-1", -units), ("DL-27", units)] {
+            let body = json!({"delta": delta, "location": location, "reason": "new SKU"});
+            shop.put(&format!("items/{sku}/adjustments/move-{location}"), &body.to_string());
+        }
+    }
+    shop.accepts(JOB, &file);
+    shop.put("customers/buyer/orders/paid/shipments/1", "{}");
+    let items = json!({
+        "LAMP-1": "EUR 50, 0 units, 0 at berlin, off sale", "DL-27": "EUR 65, 1 units, 8 at berlin", "MUG": "EUR 0, 0 units",
+    });
+    assert_eq!(shop.catalogue(), items);
+}
+
+#[test]
+fn a_new_item_that_has_got_the_file_s_count_is_counted_and_gets_no_further_units() {
+    let shop = Shop::start();
+    let file = |sku: &str| format!("Variant SKU,Variant Price,Variant Inventory Qty\n{sku},50,10\n");
+    shop.accepts("opening", &file("OLD"));
+    sell(shop.port(), "1", "OLD");
+    shop.advises(
+        "opening",
+        file("NEW"),
+        "If this file has given the new item units, count that item instead",
+    );
+    shop.put("items/OLD", r#"{"for_sale": false}"#);
+    shop.put("items/OLD/adjustments/move", r#"{"delta": -9, "reason": "new SKU"}"#);
+    shop.put("items/NEW/adjustments/move", r#"{"count": 9, "reason": "new SKU"}"#);
+    shop.accepts("opening", &file("NEW"));
+    assert_eq!(shop.catalogue(), json!({"OLD": "50, 0 units, off sale", "NEW": "50, 9 units"}));
+}
+
+#[test]
+fn an_export_in_several_files_is_joined_or_is_partial() {
+    let shop = Shop::with_lamp_and_mug();
+    let first = format!("{HEADER}{LAMP}");
+    shop.advises(JOB, &first, "If the export came in several files, join them under one header");
+    shop.accepts(JOB, &format!("{first}{MUG}"));
+    shop.accepts(&format!("{JOB} --partial"), &first);
+}
+
+#[test]
+fn a_row_whose_id_cannot_be_read_is_to_be_corrected_first() {
+    let shop = Shop::with_lamp_and_mug();
+    let job = format!("{JOB} --skip-bad-rows");
+    for row in ["lamp,Lamp,active,LAMP\u{200b}-1,50\n", "lamp,Lamp, tall,active,LAMP-1,50\n"] {
+        let (code, _, said) = shop.import_at(shop.port(), &job, &format!("{HEADER}{MUG}{row}"));
+        let (first_advice, _) = said.split_once("join them").unwrap();
+        assert!(code == 1 && first_advice.contains("no id can be read in row 3"), "{said}");
+    }
+    shop.accepts(&job, &format!("{HEADER}{MUG}{LAMP}"));
+
+    // A parent needs no id.
+    let file = "Type,SKU,Regular price\nvariable,,\nsimple,MUG,7\n";
+    let (_, _, said) = shop.import_at(shop.port(), "nightly --currency=EUR", file);
+    assert!(said.contains("no row names \"LAMP-1\"") && !said.contains("no id can be read"), "{said}");
+}
+
+#[test]
+fn a_product_that_is_marked_as_out_of_stock_is_reported_until_it_is_counted() {
+    let shop = Shop::start();
+    let file = "ID,Type,SKU,Published,In stock?,Stock,Regular price\n1,simple,CAKE,1,0,,20\n";
+    shop.accepts(JOB, file);
+    shop.put("items/CAKE/adjustments/large", r#"{"count": 9999, "reason": "not tracked"}"#);
+    shop.commit("paid", "CAKE", 2);
+    shop.advises(JOB, file, "9997 available units; count it as 0 plus its held and committed units");
+    shop.put("items/CAKE/adjustments/none", r#"{"count": 2, "reason": "out of stock"}"#);
+    shop.accepts(JOB, file);
+    assert_eq!(shop.json("items/CAKE")["available"], 0);
+}
+
+#[test]
+fn the_dates_of_a_sale_are_read_in_the_zone_that_the_run_names() {
+    let shop = Shop::start();
+    // This time has passed in Tokyo, and is still to come in UTC.
+    let end = (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(4)).strftime("%F %T");
+    shop.write_file(format!("SKU,Date sale price ends,Sale price,Regular price\nLAMP,{end},30,50\n"));
+    let import = |zone: &str, flag: &str| {
+        let mut command = kassa();
+        command.env("TZ", zone).arg("import").arg(shop.dir.path().join("file.csv"));
+        run(command.args(["--id=nightly", flag, &format!("--url=127.0.0.1:{}", shop.port())]))
+    };
+    for (zone, name, price) in
+        [("UTC", "UTC", "30"), ("Asia/Tokyo", "Asia/Tokyo", "50"), ("JST-9", "UTC+09:00", "50")]
+    {
+        import(zone, "--sale-prices")
+            .expect(0, &format!("in the time zone {name}; if the shop has another, set TZ"));
+        assert_eq!(shop.get("items/LAMP", "price"), price);
+    }
+    import("Asia/Tokio", "--sale-prices").expect(1, "TZ is \"Asia/Tokio\", which is none");
+    assert_eq!(shop.get("items/LAMP", "price"), "50");
+    import("Asia/Tokio", "--sale-prices=false").expect(0, "1 unchanged");
+    shop.write_file("SKU,Date sale price ends,Sale price,Regular price\nLAMP,,30,50\n");
+    import("Asia/Tokio", "--sale-prices").expect(0, "from 50 to 30");
+}
+
+#[test]
+fn the_inventory_finds_the_variants_whose_options_are_linked_to_metafields() {
+    let shop = Shop::start();
+    // The candidates of one batch fill several lookups.
+    let rows = |row: fn(usize) -> String| String::from_iter((0..150).map(row));
+    let products = rows(|size| format!("shirt,light-blue,{size}-5,Cotton,,20\n"));
+    let options = "Handle,Option1 Value,Option2 Value,Option3 Value";
+    let flag = "--ids-from-handles=missing";
+    shop.accepts(&format!("products {flag}"), &format!("{options},Variant SKU,Variant Price\n{products}"));
+    let inventory = rows(|size| format!("shirt,Light blue,{size}.5,Cotton,,,{size},3\n"));
+    let inventory = format!("{options},SKU,COO,Shop,Depot\n{inventory}");
+    let said = shop.import(
+        &format!("inventory {flag}"),
+        &inventory,
+        0,
+        "150 items: 0 new, 150 changed, 0 unchanged",
+    );
+    assert!(
+        said.contains(r#""shirt:Light blue:0.5:Cotton" means the item "shirt:light-blue:0-5:Cotton""#),
+        "{said}"
+    );
+    let repeat = "150 items: 0 new, 0 changed, 150 unchanged; 300 counts set before under this --id";
+    shop.import(&format!("inventory {flag}"), &inventory, 0, repeat);
+    assert_eq!(shop.catalogue()["shirt:light-blue:149-5:Cotton"], "20, 0 units, 3 at Depot, 149 at Shop");
+}

@@ -1,0 +1,31 @@
+//! Reports a product that a person has marked as out of stock in WooCommerce, while kassa goes on selling it.
+//!
+//! Where WooCommerce keeps count, it sets that mark by itself, from a number that has not seen kassa's deliveries. So the mark
+//! states a fact only for a product whose units WooCommerce does not count.
+
+use super::Case;
+use super::change::Writes;
+use crate::advice::BY_ADJUSTMENT;
+use crate::report::{Message, Severity, counted, quote};
+use crate::row::Row;
+
+impl Case<'_> {
+    /// Judges the item as it will be after the `writes`. The text names the item, so that each gets a line of its own.
+    pub(super) fn report_out_of_stock(&self, rows: &[&Row], writes: &Writes) -> Option<Message> {
+        let row = rows.iter().find(|row| row.is_marked_out_of_stock)?;
+        let item = self.account.filter(|_| self.will_be_on_sale(writes))?;
+        let gain: i128 = writes.steps.iter().map(|step| step.gain).sum();
+        let available =
+            u64::try_from(i128::from(item.available_anywhere()) + gain).ok().filter(|it| *it > 0)?;
+        // The cluster refuses a count below these units.
+        let has_promised_units = item.all_locations().any(|(_, units)| units.held + units.committed > 0);
+        let promised = if has_promised_units { " plus its held and committed units" } else { "" };
+        let text = format!(
+            "{} is marked as out of stock in the file, but is on sale with {}; count it as 0{promised} {BY_ADJUSTMENT}, \
+             or else unpublish the product, or mark it as in stock",
+            quote(self.id),
+            counted(available, "available unit")
+        );
+        Some(Message::new(Severity::Reported, row.number, text))
+    }
+}

@@ -72,7 +72,7 @@ impl Catalogue {
         let options = if self.random.random_bool(0.5) { &[None][..] } else { &[Some("S"), Some("M")] };
         let number = self.new_number();
         let is_published = self.random.random_bool(0.6);
-        let further_images = self.random.random_range(0..2);
+        let further_images = self.random.random_range(0..3);
         let handle = format!("product-{number}");
         self.products.push(Product { number, handle, is_published, further_images, variants: Vec::new() });
         for option in options {
@@ -119,11 +119,11 @@ impl Catalogue {
         let count = product.variants.len();
         let index = self.random.random_range(0..count);
         let variant = &mut product.variants[index];
-        match self.random.random_range(0..9) {
+        match self.random.random_range(0..10) {
             0 => variant.sku = other.sku,
             1 => product.handle = format!("product-{}", other.number),
             2 if is_option_free && variant.option.is_some() => variant.option = Some(option),
-            3 if is_option_free => {
+            3 | 8 if is_option_free => {
                 variant.option.get_or_insert("Plain");
                 product.variants.push(other);
             }

@@ -87,7 +87,7 @@ impl Shop {
 
 fn run_nights(platform: Platform) {
     let mut said = String::new();
-    for seed in 0..if is_long_run() { 40 } else { 3 } {
+    for seed in 0..if is_long_run() { 60 } else { 6 } {
         println!("seed {seed}");
         let shop = Shop::start();
         let mut catalogue = Catalogue::new(platform, StdRng::seed_from_u64(seed));

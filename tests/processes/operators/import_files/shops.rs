@@ -75,6 +75,13 @@ card,TRUE,active,CARD,,3,deny,25,,TRUE
 }
 
 #[test]
+fn a_row_of_totals_is_no_product_without_a_sku() {
+    let (flag, file) = ("--ids-from-handles missing", "ID,SKU,Regular price\n13,,20\n");
+    assert_eq!(read_with(flag, file), "id:13|20|\n");
+    refuses(flag, format!("{file}Total,,20\n"), "looks like a row of totals");
+}
+
+#[test]
 fn a_published_row_wins_over_a_draft_with_its_id() {
     let (header, draft, live) =
         ("Handle,Status,Variant SKU,Variant Price", "a,draft,MUG,x", "b,active,MUG,7");

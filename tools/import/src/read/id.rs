@@ -125,6 +125,12 @@ impl IdReader<'_> {
         if !handles.column.is_filled(record) {
             return Err(wrong("the item has no handle to make its id from; fill it in".to_owned()));
         }
+        if self.header.format == Format::WooCommerce {
+            // Behind `id:`, a cell such as "Total" would pass for a product's number.
+            let number = tidy(self.header, record, &handles.column);
+            self.check(&number, self.options.verbatim_ids)
+                .map_err(|why| handles.column.wrong(record, why))?;
+        }
         let id = handles.make_id(self.header, record);
         // The end of a long id is only a hash, which would hide invalid bytes.
         let invalid = handles.options(self.header, record).into_iter().find(|it| it.contains(INVALID));

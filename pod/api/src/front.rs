@@ -1,7 +1,7 @@
 //! The entry point of the shops' port: applies the checks and headers that all requests share, and calls the router.
 
 use super::access::Right;
-use super::contract::contract;
+use super::contract::{contract, document};
 use super::hosts::{self, Hosts};
 use super::problem::{Code, Problem};
 use super::request_metrics::Rejected;
@@ -55,15 +55,16 @@ impl Front {
     /// must check tokens themselves.
     #[must_use]
     pub fn with_routes(shop: Arc<Shop>, hosts: Hosts, further: Router<Arc<Shop>>) -> Self {
-        let contract = contract();
+        // The document takes far more memory than its JSON, so the pod does not keep it. The first request for the JSON builds
+        // the document again.
+        let routes = contract().routes;
         // Use utoipa's `to_json` to save build time. With axum's `Json`, this crate would compile the serializer of every
         // OpenAPI type again.
-        let to_json = move || contract.document.finish().to_json().expect("the document has a JSON form");
+        let to_json = || document().to_json().expect("the document has a JSON form");
         let json = Arc::new(LazyLock::new(move || Bytes::from(to_json())));
         let openapi = get(async move || ([(CONTENT_TYPE, "application/json")], Bytes::clone(&json)));
         let docs = browsers::file(browsers::HTML, DOCS_POLICY, include_str!("docs.html").into());
-        let router: Router = contract
-            .routes
+        let router: Router = routes
             .merge(further)
             .merge(health::routes(shop.handle.clone()))
             .route("/openapi.json", browsers::compressed(openapi))

@@ -73,7 +73,7 @@ fn frames(criterion: &mut Criterion) {
         let mut buffer = Vec::with_capacity(bytes.len());
         bencher.iter(|| {
             buffer.clear();
-            frame::encode(black_box(&messages), &mut buffer)
+            frame::encode_batch(black_box(&messages), &mut buffer)
         });
     });
     group.bench_function("decode", |bencher| {

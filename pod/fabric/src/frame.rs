@@ -18,6 +18,9 @@ pub const FORMAT_VERSION: u16 = 22;
 /// The largest payload of a frame. The messages of one round of the event loop take some hundred KiB, and snapshot chunks
 /// are far below the limit too. A larger frame is refused by its header, before memory is reserved for it.
 pub const FRAME_BYTES_MAX: usize = 16 << 20;
+/// A sender starts a further frame rather than let a payload grow beyond this size. Both ends of a link keep a buffer for their
+/// largest frame, and a round that follows a stall can have tens of MiB of messages.
+pub const BATCH_BYTES_MAX: usize = 1 << 20;
 /// Bytes before the payload.
 pub const HEADER_BYTES: usize = 16;
 
@@ -46,6 +49,42 @@ pub fn encode<T: Serialize>(value: &T, buffer: &mut Vec<u8>) -> Result<(), Frame
     let start = buffer.len();
     buffer.resize(start + HEADER_BYTES, 0);
     encoding::append(value, buffer);
+    finish(buffer, start)
+}
+
+/// Appends one frame to `buffer`, and returns the messages that are left. The frame takes as many of the leading
+/// `messages` as fit [`BATCH_BYTES_MAX`], but at least one. Its payload decodes as a list.
+///
+/// # Errors
+/// [`FrameError::TooLarge`] if the first message alone is over [`FRAME_BYTES_MAX`]. `buffer` is then as before.
+pub fn encode_batch<'a, M: Serialize>(
+    messages: &'a [M],
+    buffer: &mut Vec<u8>,
+) -> Result<&'a [M], FrameError> {
+    let start = buffer.len();
+    let payload = start + HEADER_BYTES;
+    buffer.resize(payload, 0);
+    // postcard writes a list as its length, followed by its elements. Usually all messages fit, so begin with their number.
+    encoding::append(&messages.len(), buffer);
+    let length_field = payload..buffer.len();
+    let mut rest: &[M] = &[];
+    for (count, message) in messages.iter().enumerate() {
+        let end = buffer.len();
+        encoding::append(message, buffer);
+        if count > 0 && buffer.len() - payload > BATCH_BYTES_MAX {
+            buffer.truncate(end);
+            let mut length = Vec::new();
+            encoding::append(&count, &mut length);
+            buffer.splice(length_field, length);
+            rest = &messages[count..];
+            break;
+        }
+    }
+    finish(buffer, start).map(|()| rest)
+}
+
+/// Fills in the header of the frame that begins at `start` and ends with `buffer`. Removes the frame if it is too large.
+fn finish(buffer: &mut Vec<u8>, start: usize) -> Result<(), FrameError> {
     let bytes = buffer.len() - start - HEADER_BYTES;
     let length = match u32::try_from(bytes) {
         Ok(length) if bytes <= FRAME_BYTES_MAX => length,
@@ -188,7 +227,35 @@ mod tests {
         let before = buffer.clone();
         let large = "x".repeat(FRAME_BYTES_MAX + 1);
         assert_matches!(encode(&large, &mut buffer), Err(FrameError::TooLarge { .. }));
+        assert_matches!(encode_batch(&[large], &mut buffer), Err(FrameError::TooLarge { .. }));
         assert_eq!(buffer, before);
+    }
+
+    #[test]
+    fn a_batch_that_fits_is_encoded_like_a_list() {
+        for count in [0, 1, 200] {
+            let messages = vec!["text"; count];
+            let (mut batch, mut list) = (framed("before"), framed("before"));
+            assert_eq!(encode_batch(&messages, &mut batch), Ok(&[][..]));
+            encode(&messages, &mut list).unwrap();
+            assert_eq!(batch, list);
+        }
+    }
+
+    #[test]
+    fn a_batch_ends_before_the_message_that_does_not_fit() {
+        // The number of all messages takes two bytes, and the number in a frame takes one.
+        let mut messages: Vec<String> = (0..200).map(|index| format!("{index:10000}")).collect();
+        messages.insert(150, "x".repeat(2 * BATCH_BYTES_MAX));
+        let (mut rest, mut batches) = (&messages[..], Vec::<Vec<String>>::new());
+        while !rest.is_empty() {
+            let mut buffer = Vec::new();
+            rest = encode_batch(rest, &mut buffer).unwrap();
+            let payload = split(&mut BytesMut::from(&buffer[..]), FRAME_BYTES_MAX).unwrap().unwrap();
+            batches.push(decode(&payload).unwrap());
+        }
+        assert_eq!(batches.iter().map(Vec::len).collect::<Vec<_>>(), [104, 46, 1, 50]);
+        assert!(batches.concat() == messages);
     }
 
     #[test]

@@ -494,27 +494,28 @@ impl Links {
         *terms = std::mem::take(terms).with_voters(voters);
     }
 
-    /// Sends `messages` to `peer` in order, without waiting. They travel in one frame, or in several if they are too large for
-    /// one. They are lost if the link is down.
+    /// Sends `messages` to `peer` in order, without waiting. They travel in one frame, or in several if they take more than
+    /// [`frame::BATCH_BYTES_MAX`]. They are lost if the link is down.
     pub fn send<M: Serialize>(&mut self, peer: PodId, messages: &[M]) {
         let Some(Link { outgoing, up: Some(link), .. }) = self.peers.get(&peer) else { return };
-        self.scratch.clear();
-        match frame::encode(&messages, &mut self.scratch) {
-            Ok(()) => {
-                self.sent.frames += 1;
-                self.sent.messages += messages.len() as u64;
-                self.sent.bytes += self.scratch.len() as u64;
-                outgoing.send(*link, &self.scratch);
+        let mut unsent = messages;
+        loop {
+            self.scratch.clear();
+            let rest = match frame::encode_batch(unsent, &mut self.scratch) {
+                Ok(rest) => rest,
+                Err(error) => {
+                    error!(%peer, "one message is too large to send: {error}");
+                    return outgoing.reset(LinkError::Frame(error));
+                }
+            };
+            self.sent.frames += 1;
+            self.sent.messages += (unsent.len() - rest.len()) as u64;
+            self.sent.bytes += self.scratch.len() as u64;
+            outgoing.send(*link, &self.scratch);
+            if rest.is_empty() {
+                return;
             }
-            Err(_) if messages.len() > 1 => {
-                let (first, second) = messages.split_at(messages.len() / 2);
-                self.send(peer, first);
-                self.send(peer, second);
-            }
-            Err(error) => {
-                error!(%peer, "one message is too large to send: {error}");
-                outgoing.reset(LinkError::Frame(error));
-            }
+            unsent = rest;
         }
     }
 }

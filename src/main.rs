@@ -22,7 +22,7 @@ fn main() -> ExitCode {
     }
     // The default of macOS is too low for a restore or for `kassa bench`. If the limit stays, a pod warns of that itself.
     let _ = kassa_platform::raise_open_files();
-    match cli::run() {
+    match cli::run(kassa_allocator::PURGE) {
         Ok(exit) => exit.into(),
         Err(error) => {
             say(&format!("{error:#}"));

@@ -162,20 +162,21 @@ impl Command {
     }
 }
 
-/// Parses the process's arguments, and runs the command that they name.
+/// Parses the process's arguments, and runs the command that they name. `purge` makes the program's allocator give its unused
+/// memory back to the kernel.
 ///
 /// # Errors
 /// If the command fails. The message has one or two lines, and [`fail::exit_of`] gives the exit code.
-pub fn run() -> anyhow::Result<Exit> {
+pub fn run(purge: Option<fn()>) -> anyhow::Result<Exit> {
     crate::version::register_commit();
-    let exit = run_command()?;
+    let exit = run_command(purge)?;
     match print::error() {
         Some(error) => Err(fail::impossible(format!("the output cannot be written: {error}")).into()),
         None => Ok(exit),
     }
 }
 
-fn run_command() -> anyhow::Result<Exit> {
+fn run_command(purge: Option<fn()>) -> anyhow::Result<Exit> {
     let matches = help::with_groups(Cli::command()).try_get_matches();
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
@@ -199,7 +200,7 @@ fn run_command() -> anyhow::Result<Exit> {
     }
     match command {
         Command::Up { args, zones, fixture } => up::run_with(&args, zones, fixture).map(|()| Exit::Done),
-        Command::Serve(args) => serve::run(&args),
+        Command::Serve(args) => serve::run(&args, purge),
         Command::Init(args) => init::run(&args),
         Command::Status(args) => status::run(&args),
         Command::Doctor(args) => doctor::run(&args),

@@ -19,8 +19,6 @@ spec:
             limits: {memory: 4Gi}
           env:
             - {name: KASSA_API_TOKENS, value: /tokens}
-            # The allocator keeps freed memory for 100 ms instead of 10, which saves page faults.
-            - {name: MIMALLOC_PURGE_DELAY, value: "100"}
           volumeMounts:
             - {name: tokens, mountPath: /tokens, readOnly: true}
       volumes:

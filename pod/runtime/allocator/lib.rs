@@ -24,3 +24,12 @@ pub const COUNTER: Option<fn() -> u64> = cfg_select! {
     feature = "count" => Some(|| (ALLOCATOR.stats().allocations + ALLOCATOR.stats().reallocations) as u64),
     _ => None,
 };
+
+/// The function that gives all unused memory back to the kernel at once, if the allocator has one. Any thread may call it.
+///
+/// By itself, mimalloc 3 keeps freed memory for 4 s: its `purge_delay` of 1,000 ms, times its `arena_purge_mult`. Even a shorter
+/// delay is no bound, because a thread looks for expired memory only after 10,000 allocations on mimalloc's slow path.
+pub const PURGE: Option<fn()> = cfg_select! {
+    target_os = "linux" => Some(|| mimalloc::collect(true)),
+    _ => None,
+};

@@ -53,11 +53,11 @@ use tracing::{info, warn};
 /// The capacity of the event loop's inbox. Requests of clients may fill half of it.
 const INBOX_EVENTS_MAX: usize = 32_768;
 
-/// Runs the pod until it gets a stop signal.
+/// Runs the pod until it gets a stop signal. `purge` makes the program's allocator give its unused memory back to the kernel.
 ///
 /// # Errors
 /// If the configuration is wrong, a port is taken, or the disk cannot be trusted.
-pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
+pub fn run(args: &ServeArgs, purge: Option<fn()>) -> anyhow::Result<Exit> {
     if args.print_config {
         let text = if args.config.is_some() { settings_in_effect(args)? } else { config::print() };
         print::line(text.trim_end());
@@ -80,6 +80,10 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
     }
     let mut limits = memory::limits(&config)?;
     limits.api.connections_max = limits.api.connections_max.min(OpenFiles::now().connections);
+    if let Some(purge) = purge {
+        memory::purge_when_scarce(&config, purge)
+            .context("the thread that frees memory cannot be started")?;
+    }
     let runtime = port::runtime(io_threads()).context("the threads that serve cannot be started")?;
     let served = runtime.block_on(serve(config, limits, args));
     // The remaining tasks hold nothing that needs a clean shutdown.

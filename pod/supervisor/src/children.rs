@@ -36,13 +36,6 @@ const STOP_WITHIN: Duration = Duration::from_millis(4500);
 /// before stopping (`stop_delay_s`).
 const SECOND_TERM_AFTER: Duration = Duration::from_millis(500);
 
-/// How many milliseconds a pod's allocator keeps freed memory. With mimalloc's default of 10, a busy pod gives the memory of each
-/// checkpoint back to the kernel, and then pays a page fault for each page that it needs again. A whole second would save more
-/// faults, but a restarted pod would then take over 200 MiB.
-///
-/// Safe Rust can set this option only through the environment of a new process.
-const PURGE_DELAY: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "100");
-
 /// The configuration keys that `kassa up` sets for each pod itself. The user's configuration for all pods must not set them.
 pub const OWN_KEYS: [&str; 6] = ["pod", "peers", "http", "operator", "fabric", "data"];
 
@@ -244,9 +237,6 @@ pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
         if name.to_str().is_some_and(is_own_variable) {
             command.env_remove(name);
         }
-    }
-    if std::env::var_os(PURGE_DELAY.0).is_none() {
-        command.envs([PURGE_DELAY]);
     }
     spec.port.iter().for_each(HeldPort::lend);
     let child = command

@@ -3,10 +3,14 @@
 //! Everything that grows with load has a limit. With plenty of memory, the defaults apply. In a small container the limits shrink
 //! until the pod fits even when all of them are reached at once. Such a pod rejects clients earlier, instead of being killed for
 //! lack of memory.
+//!
+//! The allocator also keeps memory that the pod has freed, which no limit covers. [`purge_when_scarce`] takes that memory from it.
 
 use crate::config::Config;
 use crate::operator::process;
 use kassa_terminal::fail::{self, Failure};
+use std::time::Duration;
+use std::{io, thread};
 use tracing::info;
 
 const KIB: u64 = 1 << 10;
@@ -36,6 +40,15 @@ const DECODED_TIMES: u64 = 4;
 /// While a shard's snapshot is copied from another pod, its data is in memory four times: in the message, the shard, the write
 /// batch and the storage engine's memtable.
 const COPIED_TIMES: u64 = 4;
+
+/// Memory is scarce while the pod uses more than this share of what it may use. The rest leaves room for sudden bursts.
+const SCARCE_PERCENT: u64 = 60;
+/// The pause between two purges while memory is scarce.
+const PAUSE_MS_MIN: u64 = 10;
+/// The longest pause between two checks of the pod's memory.
+const PAUSE_MS_MAX: u64 = 1_000;
+/// The fastest growth that the pod expects. It checks its memory again before such growth would make memory scarce.
+const GROWTH_BYTES_PER_MS: u64 = MIB;
 
 /// The limits of the API, the node and the links.
 #[derive(Clone, Debug)]
@@ -79,13 +92,9 @@ impl Part<'_> {
 /// If there is too little memory for a pod.
 pub fn limits(config: &Config) -> Result<Limits, Failure> {
     let mut limits = Limits::configured(config);
-    let (allowed, by) = match config.memory_mib {
-        0 => (process::memory_limit_bytes(), "its machine or container"),
-        mib => (Some(mib * MIB), "`limits.memory_mb`"),
-    };
+    let (allowed, by) = allowed_bytes(config);
     let pods = config.pods as u64;
     let shards = (u64::from(config.shards) * config.replicas as u64).div_ceil(pods);
-    let allowed = allowed.unwrap_or(u64::MAX);
     let size = Size { peers: pods - 1, shards, all_shards: config.shards.into() };
     let lowered = limits.fit(size, allowed).map_err(|least| {
         fail::usage(format!(
@@ -104,6 +113,39 @@ pub fn limits(config: &Config) -> Result<Limits, Failure> {
         );
     }
     Ok(limits)
+}
+
+/// Starts a thread that calls `purge` while memory is scarce. `purge` makes the allocator give unused memory back to the kernel.
+///
+/// A pod with enough memory does not purge, because it would pay a page fault for each page that it needs again.
+///
+/// # Errors
+/// If the thread cannot be started.
+pub fn purge_when_scarce(config: &Config, purge: fn()) -> io::Result<()> {
+    let (allowed, _) = allowed_bytes(config);
+    let watch = move || {
+        loop {
+            thread::sleep(purge_if_scarce(process::resident_bytes(), allowed, purge));
+        }
+    };
+    thread::Builder::new().name("kassa-memory".to_owned()).spawn(watch).map(drop)
+}
+
+/// Calls `purge` if memory is scarce, and returns the pause until the next check. `resident` and `allowed` are in bytes.
+fn purge_if_scarce(resident: u64, allowed: u64, purge: impl FnOnce()) -> Duration {
+    let headroom = (allowed / 100 * SCARCE_PERCENT).saturating_sub(resident);
+    if headroom == 0 {
+        purge();
+    }
+    Duration::from_millis((headroom / GROWTH_BYTES_PER_MS).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX))
+}
+
+/// The memory that the pod may use, and the source of that limit for messages.
+fn allowed_bytes(config: &Config) -> (u64, &'static str) {
+    match config.memory_mib {
+        0 => (process::memory_limit_bytes().unwrap_or(u64::MAX), "its machine or container"),
+        mib => (mib * MIB, "`limits.memory_mb`"),
+    }
 }
 
 impl Limits {
@@ -212,6 +254,20 @@ mod tests {
                 connections = limits.api.connections_max;
             }
         }
+    }
+
+    #[test]
+    fn a_pod_purges_only_near_its_limit_and_checks_more_often_as_it_gets_there() {
+        let check = |resident_mib: u64, allowed: u64| {
+            let mut purged = false;
+            let pause = purge_if_scarce(resident_mib * MIB, allowed, || purged = true);
+            (purged, pause.as_millis())
+        };
+        assert_eq!(check(200, u64::MAX), (false, 1_000));
+        assert_eq!(check(50, 256 * MIB), (false, 103));
+        assert_eq!(check(153, 256 * MIB), (false, 10));
+        assert_eq!(check(154, 256 * MIB), (true, 10));
+        assert_eq!(check(300, 256 * MIB), (true, 10));
     }
 
     #[test]

@@ -304,10 +304,7 @@ fn toggle_quotes(version: UpdateVersion) -> UpdateVersion {
     UpdateVersion { e_tag: version.e_tag.map(toggle), ..version }
 }
 
-/// Reads a file on a blocking thread, into a buffer that the caller's thread allocates.
-///
-/// `object_store` would allocate on the blocking thread. mimalloc takes back the blocks that other threads have freed only at every
-/// hundredth large allocation, so a hundred files would stay in memory.
+/// Reads at most `bytes` bytes of a file, on a blocking thread. A lack of memory for them is an error, and does not end the process.
 async fn read_file(file: File, bytes: u64) -> io::Result<Bytes> {
     let mut buffer = Vec::new();
     buffer.try_reserve_exact(bytes.try_into().unwrap_or(usize::MAX))?;

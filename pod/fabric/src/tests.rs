@@ -223,11 +223,9 @@ async fn what_exceeds_the_socket_or_a_frame_arrives_whole(tls: Security) {
     zero.wait_link(true);
     let large: Vec<String> = (0..6_u8).map(|i| char::from(b'a' + i).to_string().repeat(4 << 20)).collect();
     zero.links.send(PodId(1), &large);
-    let mut got = Vec::new();
-    while got.len() < large.len() {
-        got.extend(one.next_messages());
+    for message in large {
+        assert!(one.next_messages() == [message], "each large message has a frame of its own");
     }
-    assert!(got == large);
 }
 
 async fn what_is_cut_waits_and_then_the_link_is_reset(tls: Security) {

@@ -15,11 +15,11 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The version of the wire format. Pods with different versions refuse each other.
 pub const FORMAT_VERSION: u16 = 22;
-/// The largest payload of a frame. The messages of one round of the event loop take some hundred KiB, and snapshot chunks
-/// are far below the limit too. A larger frame is refused by its header, before memory is reserved for it.
+/// The largest payload of a frame. Single messages, including snapshot chunks, are far below this limit.
+/// A larger frame is refused by its header, before memory is reserved for it.
 pub const FRAME_BYTES_MAX: usize = 16 << 20;
 /// A sender starts a further frame rather than let a payload grow beyond this size. Both ends of a link keep a buffer for their
-/// largest frame, and a round that follows a stall can have tens of MiB of messages.
+/// largest frame, and under heavy load one round can have over 16 MiB of messages.
 pub const BATCH_BYTES_MAX: usize = 1 << 20;
 /// Bytes before the payload.
 pub const HEADER_BYTES: usize = 16;

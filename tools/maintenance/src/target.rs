@@ -304,7 +304,8 @@ fn toggle_quotes(version: UpdateVersion) -> UpdateVersion {
     UpdateVersion { e_tag: version.e_tag.map(toggle), ..version }
 }
 
-/// Reads at most `bytes` bytes of a file, on a blocking thread. A lack of memory for them is an error, and does not end the process.
+/// Reads at most `bytes` bytes of a file, on a blocking thread. If the buffer cannot be allocated, this returns an error.
+/// `object_store` would end the process instead.
 async fn read_file(file: File, bytes: u64) -> io::Result<Bytes> {
     let mut buffer = Vec::new();
     buffer.try_reserve_exact(bytes.try_into().unwrap_or(usize::MAX))?;

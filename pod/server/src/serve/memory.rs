@@ -4,7 +4,7 @@
 //! until the pod fits even when all of them are reached at once. Such a pod rejects clients earlier, instead of being killed for
 //! lack of memory.
 //!
-//! The allocator also keeps memory that the pod has freed, which no limit covers. [`purge_when_scarce`] takes that memory from it.
+//! No limit covers the freed memory that the allocator keeps. [`purge_when_scarce`] gives that memory back to the kernel.
 
 use crate::config::Config;
 use crate::operator::process;

@@ -61,7 +61,9 @@ class Buyers:
                 sku = await due.get()
                 body = json.dumps({"lines": [{"sku": sku, "quantity": 1}], "payment": "external"})
                 order = path("customers", f"c{random.randrange(1000)}", "orders", str(random.getrandbits(64)))
-                writer.write(f"PUT {order} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+                writer.write(
+                    f"PUT {order} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+                )
                 head = (await reader.readuntil(b"\r\n\r\n")).lower()
                 answer = await reader.readexactly(int(head.split(b"content-length:")[1].split()[0]))
                 if not head.startswith(b"http/1.1 200"):
@@ -85,7 +87,9 @@ async def import_counts(cluster: Cluster, skus: Sequence[str], name: str, counte
         file.flush()
         flags = ["--id", name, "--counted-at", counted_at, "--url", f"http://127.0.0.1:{cluster.port - 100}"]
         pipes = asyncio.subprocess.PIPE
-        process = await asyncio.create_subprocess_exec(cluster.program, "import", file.name, *flags, stdout=pipes, stderr=pipes)
+        process = await asyncio.create_subprocess_exec(
+            cluster.program, "import", file.name, *flags, stdout=pipes, stderr=pipes
+        )
         summary, said = await process.communicate()
     if b" changed" not in summary:
         raise SystemExit(said.decode())
@@ -151,7 +155,9 @@ async def race_imports(cluster: Cluster, items: int) -> None:
     await selling
     times = Counter(times_applied(cluster, sku, buyers.sold[sku]) for sku in skus)
     repeated = items - times[0] - times[1]
-    print(f"of {RACING_IMPORTS * items} rows, the imports applied {applied}; {repeated} items got their difference more than once")
+    print(
+        f"of {RACING_IMPORTS * items} rows, the imports applied {applied}; {repeated} items got their difference more than once"
+    )
     if repeated or times[1] != sum(applied):
         raise SystemExit("an item has other units than the imports have said")
 

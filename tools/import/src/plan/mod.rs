@@ -53,7 +53,7 @@ use kassa_contract::v1::ROWS_MAX;
 use run::{Run, Sample};
 use serde::de::IgnoredAny;
 use statement::Statement;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use tokio::sync::OnceCell;
 use unlisted::Unlisted;
 
@@ -113,8 +113,7 @@ impl<'a> Planner<'a> {
     ) -> anyhow::Result<()> {
         let accounts = self.run.table.rows_by_id().map(|rows| Ok((rows?, Periods::new())));
         let plan_and_work = async |batch: anyhow::Result<_>| work(self.plan(batch?, purpose).await?).await;
-        let mut results =
-            stream::iter(batches(accounts)).map(|batch| plan_and_work(batch)).buffered(BATCHES_IN_FLIGHT);
+        let mut results = stream::iter(batches(accounts)).map(plan_and_work).buffered(BATCHES_IN_FLIGHT);
         while let Some(result) = results.next().await {
             take(result?);
         }
@@ -238,7 +237,7 @@ impl<'a> Planner<'a> {
 pub async fn find_linked_items(
     table: &Table<'_>,
     client: &Client,
-) -> anyhow::Result<HashMap<String, String>> {
+) -> anyhow::Result<BTreeMap<String, String>> {
     let link = async |variants: anyhow::Result<Vec<Variant>>| {
         let mut variants = variants?;
         let own_items = client.accounts(Kind::Items, variants.iter().map(|it| it.id.as_str())).await?;
@@ -250,7 +249,7 @@ pub async fn find_linked_items(
         anyhow::Ok(Vec::from_iter(links))
     };
     let variants = table.variants_with_labels().map(|variant| Ok(variant?));
-    let links = stream::iter(batches(variants)).map(|batch| link(batch)).buffered(BATCHES_IN_FLIGHT);
+    let links = stream::iter(batches(variants)).map(link).buffered(BATCHES_IN_FLIGHT);
     Ok(links.try_concat().await?.into_iter().collect())
 }
 

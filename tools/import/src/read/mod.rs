@@ -49,7 +49,7 @@ use crate::row::{Kind, Row};
 use groups::{Group, Waiting};
 use kassa_contract::items::LOCATIONS_MAX;
 use rows::RowReader;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use survey::{Survey, hash_id};
 
 /// A file whose rows are checked.
@@ -75,7 +75,7 @@ pub struct Table<'a> {
     /// The rows that may be meant for an item, but whose ids cannot be read.
     pub rows_without_id: Vec<u64>,
     /// For ids of Shopify's inventory that do not exist: the items that they mean.
-    links: HashMap<String, String>,
+    links: BTreeMap<String, String>,
 }
 
 impl<'a> Table<'a> {
@@ -124,7 +124,7 @@ impl<'a> Table<'a> {
             wrong_ids,
             skipped_ids,
             rows_without_id,
-            links: HashMap::new(),
+            links: BTreeMap::new(),
         })
     }
 
@@ -146,7 +146,7 @@ impl<'a> Table<'a> {
     }
 
     /// From now on, the rows of each of these ids have the id of the item that it means.
-    pub(crate) fn link(&mut self, links: HashMap<String, String>) {
+    pub(crate) fn link(&mut self, links: BTreeMap<String, String>) {
         for (id, item) in &links {
             if self.has_wrong_row(id) {
                 self.wrong_ids.insert(hash_id(item));
@@ -156,7 +156,7 @@ impl<'a> Table<'a> {
     }
 
     pub(crate) fn describe_links(&self) -> Option<String> {
-        let (id, item) = self.links.iter().min()?;
+        let (id, item) = self.links.first_key_value()?;
         let variants = counted(self.links.len() as u64, "variant");
         let [id, item] = [id, item].map(|it| quote(it));
         Some(format!(

@@ -165,7 +165,7 @@ impl Catalogue {
         for product in &self.products {
             let mut is_kept = || complete || self.random.random_bool(0.85);
             let (has_own_row, has_status) = (is_kept(), is_kept());
-            let status = Some(product.is_published).filter(|_| has_own_row && has_status);
+            let status = (has_own_row && has_status).then_some(product.is_published);
             match self.platform {
                 Platform::Shopify => sheet.add_shopify_product(product, has_own_row, status),
                 Platform::WooCommerce => sheet.add_woocommerce_product(product, has_own_row, status),

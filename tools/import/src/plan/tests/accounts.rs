@@ -80,16 +80,13 @@ struct Location {
 }
 
 impl Item {
-    pub fn new() -> Self {
-        let mut item = Self::default();
-        item.prices.set("5");
-        item
-    }
-
     pub fn play(&mut self, verb: &str, argument: &str, location: &str, time: Timestamp) {
         let number = || argument.parse::<i128>().unwrap();
         let scope = |suffix: &str| Some(format!("{location}{suffix}")).filter(|it| !it.is_empty());
         let own = |suffix| Some(adjustment_id(NAME, scope(suffix).as_deref()));
+        if self.locations.is_empty() {
+            self.prices.set("5");
+        }
         let place = self.locations.entry(location.to_owned()).or_default();
         if place.entries.is_empty() {
             place.post(time, EntryKind::Opened, 0).reason = Some("created".to_owned());

@@ -87,7 +87,7 @@ impl Shop {
             match verb {
                 "COUNT" => self.counted_at = Some(time),
                 "customer" | "has" | "got" => self.customers.entry(id).or_default().play(verb, argument),
-                _ => self.items.entry(id).or_insert_with(Item::new).play(verb, argument, location, time),
+                _ => self.items.entry(id).or_default().play(verb, argument, location, time),
             }
         }
     }

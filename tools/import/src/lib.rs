@@ -210,12 +210,9 @@ async fn plan_and_apply(
     }
     say_all(summary.changes(planner.kind()));
     say_left_out(&summary.report);
-    let mut unlisted_items = 0;
-    if let Some(unlisted) = unlisted {
-        unlisted_items = unlisted.lines().len() as u64;
-        say_all(unlisted.lines());
-        say_all(unlisted.advice(table));
-    }
+    say_all(unlisted.lines());
+    say_all(unlisted.advice(table));
+    let unlisted_items = unlisted.lines().len() as u64;
     applied?;
     conclude(args, &summary.line(planner.kind(), unread, unlisted_items));
     let left_out = unread + summary.report.rows(Severity::Wrong) + summary.report.rows(Severity::Reported);

@@ -1,9 +1,7 @@
-//! The ids and locations of the cluster that a file may mean by another name, and the items that it lacks.
+//! The ids and locations of the cluster that a file may mean by another name.
 //!
-//! The cluster can search for neither. So all accounts are listed if the file is a whole catalogue, or once it has an id or a
-//! location that is new.
+//! The cluster cannot search for a similar id, so all accounts are listed, once a file has an id or a location that is new.
 
-use super::unlisted::Unlisted;
 use crate::account::Account;
 use crate::read::Table;
 use crate::report::FileError;
@@ -31,8 +29,6 @@ pub struct Catalog {
     pub has_case_pair: bool,
     /// Whether one of the file's accounts exists.
     pub has_any_account: bool,
-    /// Empty unless the file is a whole catalogue.
-    pub unlisted: Unlisted,
 }
 
 pub struct FormerItem {
@@ -128,9 +124,6 @@ impl<'a> CatalogBuilder<'a> {
             self.catalog.has_any_account = true;
             self.look_for_renaming(&account, id.exact);
         } else {
-            if is_for_sale && self.table.is_whole_catalogue() && !self.table.skips(&account.id) {
-                self.catalog.unlisted.add(&account);
-            }
             if !alike.is_empty() {
                 self.catalog.similar_ids.entry(id.folded).or_default().push(account.id.clone());
             }
@@ -171,7 +164,6 @@ impl<'a> CatalogBuilder<'a> {
             catalog.location_spellings.entry(fold(location)).or_default().insert(location.clone());
         }
         catalog.renamed_locations.retain(|location, _| !catalog.locations.contains(location));
-        catalog.unlisted.sort();
         catalog
     }
 }

@@ -120,12 +120,14 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// `None` unless the file is to have all that the shop sells.
-    pub async fn unlisted_items(&self) -> anyhow::Result<Option<&Unlisted>> {
-        if !self.run.table.is_whole_catalogue() {
-            return Ok(None);
+    /// The items that are on sale, and that a whole catalogue lacks.
+    pub async fn unlisted_items(&self) -> anyhow::Result<Unlisted> {
+        let table = self.run.table;
+        let mut unlisted = Unlisted::default();
+        if table.is_whole_catalogue() {
+            self.each_account(|item| unlisted.check(&item, table)).await?;
         }
-        Ok(Some(&self.catalog().await?.unlisted))
+        Ok(unlisted)
     }
 
     /// Plans up to 128 accounts, each with all its rows, and with the periods that its last plan has read.
@@ -191,7 +193,9 @@ impl<'a> Planner<'a> {
         earlier: &mut Periods,
     ) -> anyhow::Result<()> {
         match question {
-            Question::Catalog => _ = self.catalog().await?,
+            Question::Catalog => {
+                self.catalog.get_or_try_init(|| self.fetch_catalog()).await?;
+            }
             Question::StockAdjustment(adjustment) => {
                 let entry = self.client.adjustment(Kind::Items, id, &adjustment).await?;
                 facts.stock_adjustments.insert(adjustment, entry);
@@ -214,20 +218,22 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    async fn catalog(&self) -> anyhow::Result<&Catalog> {
-        self.catalog.get_or_try_init(|| self.fetch_catalog()).await
-    }
-
     async fn fetch_catalog(&self) -> anyhow::Result<Catalog> {
         let mut builder = CatalogBuilder::new(self.run.table)?;
+        self.each_account(|account| builder.add(account)).await?;
+        Ok(builder.finish())
+    }
+
+    /// Lists all items, or all customers.
+    async fn each_account(&self, mut each: impl FnMut(Account)) -> anyhow::Result<()> {
         let list = format!("/v1/{}s?", self.kind());
         let mut cursor = None;
         loop {
             let page = self.client.page::<Account>(&list, PAGE_MAX, cursor.as_deref()).await?;
-            page.data.into_iter().for_each(|account| builder.add(account));
+            page.data.into_iter().for_each(&mut each);
             cursor = page.cursor;
             if cursor.is_none() {
-                return Ok(builder.finish());
+                return Ok(());
             }
         }
     }

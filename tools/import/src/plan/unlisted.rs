@@ -7,15 +7,20 @@ use crate::account::Account;
 use crate::advice::BY_HAND;
 use crate::read::Table;
 use crate::report::{counted, list, quote, rows_in_short};
+use std::collections::BTreeSet;
 
 #[derive(Default)]
 pub struct Unlisted {
-    /// A line for each item.
-    lines: Vec<String>,
+    /// A line for each item. The cluster lists its items in no order, so the lines are sorted.
+    lines: BTreeSet<String>,
 }
 
 impl Unlisted {
-    pub fn add(&mut self, item: &Account) {
+    /// Takes each item of the cluster.
+    pub fn check(&mut self, item: &Account, table: &Table) {
+        if item.for_sale == Some(false) || !table.lacks(&item.id) {
+            return;
+        }
         let available = counted(item.available_anywhere(), "available unit");
         let stocked =
             item.all_locations().filter(|(_, units)| units.available > 0 && !item.locations.is_empty());
@@ -26,15 +31,10 @@ impl Unlisted {
         let places = list(places, usize::MAX);
         let places = if places.is_empty() { places } else { format!(" ({places})") };
         self.lines
-            .push(format!("no row names {}, which is on sale with {available}{places}", quote(&item.id)));
+            .insert(format!("no row names {}, which is on sale with {available}{places}", quote(&item.id)));
     }
 
-    /// The cluster lists its items in no order.
-    pub fn sort(&mut self) {
-        self.lines.sort_unstable();
-    }
-
-    pub fn lines(&self) -> &[String] {
+    pub const fn lines(&self) -> &BTreeSet<String> {
         &self.lines
     }
 

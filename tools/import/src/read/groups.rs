@@ -18,8 +18,8 @@ pub struct Group {
     pub messages: Vec<Message>,
     /// The hash of the id, if one of its rows is wrong.
     pub wrong_id: Option<u128>,
-    /// The hash of the id, if the file names it, but no row is left of it.
-    pub skipped_id: Option<u128>,
+    /// The hash of the id that the records name, even if no row is left of them.
+    pub named_id: Option<u128>,
     /// The number of the record, if it may be meant for an item, but its id cannot be read.
     pub row_without_id: Option<u64>,
 }
@@ -38,7 +38,7 @@ impl<'a> Waiting<'a> {
 
     /// Takes the rows of one record, and gives the whole group if they complete it.
     pub fn add(&mut self, record: Group) -> Option<Group> {
-        let id = record.rows.first().map(|row| hash_id(&row.id));
+        let id = record.named_id.filter(|_| !record.rows.is_empty());
         let Some((id, &expected)) = id.and_then(|id| Some((id, self.expected.get(&id)?))) else {
             return Some(record);
         };
@@ -72,7 +72,6 @@ impl Group {
             self.wrong_id = Some(hash_id(&row.id));
         }
         self.messages.retain(|it| it.severity == Severity::Wrong || !wrong.contains(&it.row));
-        let id = self.rows.first().map(|row| hash_id(&row.id));
         self.rows.retain(|row| {
             let is_blank = ids.header.kind == Kind::Items && row.is_blank();
             if is_blank && !wrong.contains(&row.number) {
@@ -81,9 +80,6 @@ impl Group {
             }
             !is_blank && !wrong.contains(&row.number)
         });
-        if self.rows.is_empty() {
-            self.skipped_id = self.skipped_id.or(id);
-        }
         self
     }
 

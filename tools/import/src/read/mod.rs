@@ -70,8 +70,8 @@ pub struct Table<'a> {
     pub has_slash: bool,
     /// The hashes of the ids that have a wrong row.
     wrong_ids: HashSet<u128>,
-    /// The hashes of the ids that have a row which is skipped or wrong, and may have no other.
-    skipped_ids: HashSet<u128>,
+    /// For a whole catalogue: the hashes of the ids that any row names, even a skipped or wrong one. Sorted.
+    named_ids: Option<Vec<u128>>,
     /// The rows that may be meant for an item, but whose ids cannot be read.
     pub rows_without_id: Vec<u64>,
     /// For ids of Shopify's inventory that do not exist: the items that they mean.
@@ -91,7 +91,8 @@ impl<'a> Table<'a> {
         let mut named_locations =
             HashSet::from_iter(survey.location_columns.iter().map(|(_, name)| name.clone()));
         let mut wrong_ids = HashSet::new();
-        let mut skipped_ids = HashSet::new();
+        let is_whole_catalogue = survey.header.is_of_products() && !options.partial;
+        let mut named_ids = is_whole_catalogue.then(Vec::new);
         let mut rows_without_id = Vec::new();
         let mut accounts = 0;
         let mut has_edits = false;
@@ -99,9 +100,9 @@ impl<'a> Table<'a> {
         for group in groups(&source, &survey) {
             let group = group?;
             named_locations.extend(group.rows.iter().filter_map(|row| row.location.clone()));
-            let Group { rows, messages, wrong_id, skipped_id, row_without_id } = group.settle(survey.ids());
+            let Group { rows, messages, wrong_id, named_id, row_without_id } = group.settle(survey.ids());
             wrong_ids.extend(wrong_id);
-            skipped_ids.extend(skipped_id);
+            named_ids.iter_mut().for_each(|ids| ids.extend(named_id));
             rows_without_id.extend(row_without_id);
             has_slash |=
                 rows.iter().flat_map(|row| row.location.iter().chain([&row.id])).any(|id| id.contains('/'));
@@ -112,6 +113,7 @@ impl<'a> Table<'a> {
                 *locations.entry(location.clone()).or_default() += 1;
             }
         }
+        named_ids.iter_mut().for_each(|ids| ids.sort_unstable());
         Ok(Self {
             source,
             survey,
@@ -122,7 +124,7 @@ impl<'a> Table<'a> {
             has_edits,
             has_slash,
             wrong_ids,
-            skipped_ids,
+            named_ids,
             rows_without_id,
             links: BTreeMap::new(),
         })
@@ -165,13 +167,13 @@ impl<'a> Table<'a> {
     }
 
     /// Whether the file is to name each item that is on sale.
-    pub(crate) fn is_whole_catalogue(&self) -> bool {
-        self.header().is_of_products() && !self.options().partial
+    pub(crate) const fn is_whole_catalogue(&self) -> bool {
+        self.named_ids.is_some()
     }
 
-    /// Whether a row that is skipped or wrong names this id. An id that also has a right row may get either answer.
-    pub(crate) fn skips(&self, id: &str) -> bool {
-        self.skipped_ids.contains(&hash_id(id))
+    /// Whether the file is a whole catalogue, and no row names this id.
+    pub(crate) fn lacks(&self, id: &str) -> bool {
+        self.named_ids.as_ref().is_some_and(|ids| ids.binary_search(&hash_id(id)).is_err())
     }
 
     pub(crate) fn has_counts(&self) -> bool {

@@ -40,11 +40,8 @@ impl<'a> RowReader<'a> {
         let mut messages = Vec::new();
         let rows = self.read_rows(record, &mut messages);
         let rows = or_report(rows, &mut messages);
-        if rows.is_empty() {
-            self.without_rows(record, messages)
-        } else {
-            Group { rows, messages, ..Group::default() }
-        }
+        let Some(first) = rows.first() else { return self.without_rows(record, messages) };
+        Group { named_id: Some(hash_id(&first.id)), rows, messages, ..Group::default() }
     }
 
     /// The group of a record that is skipped or wrong. It still names its item, unless it has only an image.
@@ -59,7 +56,7 @@ impl<'a> RowReader<'a> {
             rows: Vec::new(),
             messages,
             wrong_id: id.filter(|_| is_wrong),
-            skipped_id: id.filter(|_| !self.has_only_image(record)),
+            named_id: id.filter(|_| !self.has_only_image(record)),
             row_without_id: lacks_id.then_some(record.row),
         }
     }

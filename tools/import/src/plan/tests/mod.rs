@@ -27,7 +27,7 @@ fn check(flags: &str, header: &str, table: &Table) {
     for (events, rows, expected) in table {
         let file = format!("{header}\n{}\n", rows.replace(' ', "\n").replace('_', " "));
         let plan = Shop::after(events).plan(flags, &file);
-        let unlisted = plan.unlisted.iter().map(|line| format!("reported: {line}"));
+        let unlisted = plan.unlisted.lines().iter().map(|line| format!("reported: {line}"));
         let found = Vec::from_iter(plan.changes.iter().flat_map(describe).chain(unlisted));
         if !fits(&found, expected) {
             failures +=

@@ -8,6 +8,7 @@ use crate::plan::catalog::CatalogBuilder;
 use crate::plan::facts::{Facts, Question};
 use crate::plan::run::{Run, Sample};
 use crate::plan::statement::Statement;
+use crate::plan::unlisted::Unlisted;
 use crate::plan::{Change, Periods};
 use crate::read::{Source, Table};
 use crate::row::Kind;
@@ -41,8 +42,7 @@ pub struct Shop {
 #[derive(Default)]
 pub struct Plan {
     pub changes: Vec<Change>,
-    /// A line for each item that is on sale, and that no row names.
-    pub unlisted: Vec<String>,
+    pub unlisted: Unlisted,
     /// How many adjustments and statements were looked up.
     pub lookups: usize,
     /// How many entries were read for the periods since `--counted-at`.
@@ -121,7 +121,8 @@ impl Shop {
             sample: Sample::of(&items),
             has_ignored_locations: false,
         };
-        let mut plan = Plan { unlisted: catalog.unlisted.lines().to_vec(), ..Plan::default() };
+        let mut plan = Plan::default();
+        accounts.iter().for_each(|account| plan.unlisted.check(account, &table));
         for rows in table.rows_by_id().map(Result::unwrap) {
             let id = &rows[0].id;
             let account = accounts.iter().find(|account| account.id == *id);

@@ -23,7 +23,8 @@ export async function showEvents(nowMs: number): Promise<void> {
   const next = await readNext();
   let later: Events | undefined;
   try {
-    if (next.has_more && next.data.length) later = await skipAhead(Math.min(...next.data.map(({ data }) => timeOf(data))), nowMs);
+    if (next.has_more && next.data.length)
+      later = await skipAhead(Math.min(...next.data.map(({ data }) => timeOf(data))), nowMs);
   } finally {
     // Skipping needs all shards. While one is down, the events of the others still come in their order.
     // A page that begins at a time may repeat events that are shown already, and so replaces those.
@@ -43,7 +44,8 @@ function show(earlier: Entry[], page: Events): void {
 
 const timeOf = ({ time }: Entry): number => Date.parse(time);
 
-const read = (start: { cursor: string } | { from: string }) => get<Events>("v1/events", { limit: EVENTS_READ, ...start });
+const read = (start: { cursor: string } | { from: string }) =>
+  get<Events>("v1/events", { limit: EVENTS_READ, ...start });
 
 async function readNext(): Promise<Events> {
   try {

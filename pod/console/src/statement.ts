@@ -52,7 +52,8 @@ async function readStatement(account: Account, cursor: string | null) {
 /** Each location has its own statement, so no balance there is the item's. */
 function unitsByLocation(item: Item) {
   if (locationsOf(item).length === 1) return [];
-  const open = (location: string) => (location ? openPlace({ sku: item.sku, location }) : openStatement("item", item.sku));
+  const open = (location: string) =>
+    location ? openPlace({ sku: item.sku, location }) : openStatement("item", item.sku);
   const each = locationsOf(item).flatMap(([id, { on_hand }], index) => [
     index ? ", " : " ",
     `${count(on_hand)} in `,
@@ -69,10 +70,7 @@ async function showStatement(account: Account, from: string | null) {
   if (!from) for (const old of [rows, places]) old.replaceChildren();
   if (page instanceof Error) {
     const isUnknown = page instanceof Failure && page.code === "user_not_found";
-    say(
-      byId("statement-note"),
-      isUnknown ? `There is no ${name}.` : `The ${name} could not be read. ${page.message}.`,
-    );
+    say(byId("statement-note"), isUnknown ? `There is no ${name}.` : `The ${name} could not be read. ${page.message}.`);
     retryLater(page, () => own === asked && showStatement(account, from));
   } else {
     rows.append(...page.data.map(statementRow));

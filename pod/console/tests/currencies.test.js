@@ -34,9 +34,16 @@ test("before the first sale, no currency is preselected, and both forms say that
   await looksRight(page, "office-no-currency");
   await review({ Currency: ["other"], "Three-letter": "GBP" });
   await shows(page, "#dialog-title", "Add £5.00");
-  assert.match(await warnings(), /could not check the currency, because the shop has no recent sales. Only orders in GBP/);
+  assert.match(
+    await warnings(),
+    /could not check the currency, because the shop has no recent sales. Only orders in GBP/,
+  );
   await open("items/mug");
-  await prepare("Change price", { Currency: ["No currency"], "New price": "9" }, "Sell mug without a currency for 9.00?");
+  await prepare(
+    "Change price",
+    { Currency: ["No currency"], "New price": "9" },
+    "Sell mug without a currency for 9.00?",
+  );
   assert.match(await warnings(), /could not check the currency.*Only orders without a currency/);
   await looksRight(page, "office-unchecked-currency");
 });
@@ -67,7 +74,10 @@ test("an item's price is no evidence of a currency, and neither is an earlier cr
 
 test("a price in a currency without sales gets a warning, even if the item has one already", async () => {
   await v1("items/cup", { price: "7", prices: { AUD: "12", EUR: "8" } });
-  for (const [currency, named] of [["No currency", "without a currency"], ["AUD", "in AUD"]]) {
+  for (const [currency, named] of [
+    ["No currency", "without a currency"],
+    ["AUD", "in AUD"],
+  ]) {
     await open("items/cup");
     await prepare("Change price", { Currency: [currency], "New price": "9" }, "?");
     assert.match(await warnings(), new RegExp(`cannot use an amount ${named}`));

@@ -21,7 +21,8 @@ const receive = (sku, reason, more) =>
 /** Waits until the events are those with these reasons, newest first. */
 const showsReasons = (reasons) =>
   page.waitForFunction(
-    (expected) => Array.from(document.querySelectorAll("#event-rows .details"), (cell) => cell.textContent).join() === expected,
+    (expected) =>
+      Array.from(document.querySelectorAll("#event-rows .details"), (cell) => cell.textContent).join() === expected,
     reasons.join(),
   );
 
@@ -45,7 +46,12 @@ test("the newest events are the last ones, also after more than a page at once, 
 
 test("a batch of orders, most of which share their time, is read to its end", async () => {
   const lines = [{ sku: "fee", quantity: 1, unit_price: "1", stock: false }];
-  const orders = Array.from({ length: 125 }, (_, n) => ({ customer: "bulk", id: String(n), lines, payment: "external" }));
+  const orders = Array.from({ length: 125 }, (_, n) => ({
+    customer: "bulk",
+    id: String(n),
+    lines,
+    payment: "external",
+  }));
   await whileNotFollowing(async () => {
     await send("POST", "orders", { orders });
     await send("PUT", "customers/bulk/adjustments/gift", { delta: "1", reason: "after the orders" });
@@ -62,7 +68,9 @@ test("events of a time in which the feed could not be read come afterwards", asy
 });
 
 test("while the page cannot skip ahead, it says so, and reads on", async () => {
-  await page.route("**/v1/events?*from=*", (route) => route.fulfill({ status: 503, json: { detail: "a shard is down" } }));
+  await page.route("**/v1/events?*from=*", (route) =>
+    route.fulfill({ status: 503, json: { detail: "a shard is down" } }),
+  );
   const said = shows(page, "#money-problem", "A shard is down");
   await whileNotFollowing(async () => {
     for (let n = 0; n < 350; n++) await receive("TEA", `parcel ${n}`);
@@ -73,7 +81,11 @@ test("while the page cannot skip ahead, it says so, and reads on", async () => {
 });
 
 test("a location is shown and found as staff write it, whatever its characters", async () => {
-  for (const [sku, location] of [["Tee grün", "Köln Süd"], ["A/B", "C"], ["SALE 50%25", "aisle 3/top"]]) {
+  for (const [sku, location] of [
+    ["Tee grün", "Köln Süd"],
+    ["A/B", "C"],
+    ["SALE 50%25", "aisle 3/top"],
+  ]) {
     const [name, reason] = [`${sku}/${location}`, crypto.randomUUID()];
     await send("PUT", `items/${encodeURIComponent(sku)}`, { price: "1", locations: [location] });
     await receive(sku, reason, { location });

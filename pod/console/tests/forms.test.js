@@ -178,7 +178,10 @@ test("an item's page keeps its location after a transfer has emptied it, so the 
 test("an item that loads after the user has gone on leaves the address alone", async () => {
   const item = await stock("slow");
   const release = await holdBack(page, `**/v1/${item}`);
-  await Promise.all([page.waitForRequest(`**/v1/${item}`), page.evaluate((hash) => (location.hash = hash), `#/${item}`)]);
+  await Promise.all([
+    page.waitForRequest(`**/v1/${item}`),
+    page.evaluate((hash) => (location.hash = hash), `#/${item}`),
+  ]);
   await open("orders");
   // The view asks for its statement once it has its item.
   await Promise.all([page.waitForResponse(`**/v1/${item}/entries?*`), release()]);

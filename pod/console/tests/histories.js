@@ -115,7 +115,8 @@ function refund(history, step, { amount, lines = [], settled = false, id = Strin
   const voidedNotBack = -Math.min(Math.max(amount - price, 0), history.record.voidedNotBack);
   const after = next(history, step, refunded, { ...sums, paid: amount, voidedNotBack, corrections: Number(settled) });
   if (lines.length) after.refundsForUnits = [...history.refundsForUnits, id];
-  if (!settled && !unshipped && lines[0]?.restock === false) after.returnsWithoutRestock = [...history.returnsWithoutRestock, id];
+  if (!settled && !unshipped && lines[0]?.restock === false)
+    after.returnsWithoutRestock = [...history.returnsWithoutRestock, id];
   return { ...after, last: { kind: settled ? "chargeback" : "refund", before: history } };
 }
 

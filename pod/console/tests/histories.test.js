@@ -18,7 +18,8 @@ const BELOW_UNITS = /€([\d.]+) has gone back in all, and the units .* come to 
 /** The amounts that a text names in this pattern. None if there is no text, or it does not match. */
 const amountsIn = (text, pattern) => (text || "").match(pattern)?.slice(1).map(Number) ?? [];
 
-const warningOf = (order, sums, amount, lines = []) => warnings.refundTwiceWarning(order, sums, lines, exact(String(amount)));
+const warningOf = (order, sums, amount, lines = []) =>
+  warnings.refundTwiceWarning(order, sums, lines, exact(String(amount)));
 
 function checkListedSums(history, entries, sums) {
   const { order, record } = history;
@@ -38,10 +39,22 @@ function checkLimits(history, entries, sums) {
   const { order, record } = history;
   const { units, money, open } = recordedSums(history, entries);
   const room = Math.max(units - money, 0);
-  assert.doesNotMatch(warningOf(order, sums, room) || "", ABOVE_UNITS, "an amount up to Units is not said to exceed them");
-  assert.equal(ABOVE_UNITS.test(warningOf(order, sums, room + 1)), record.corrections > 0, "only plain goodwill may exceed Units");
+  assert.doesNotMatch(
+    warningOf(order, sums, room) || "",
+    ABOVE_UNITS,
+    "an amount up to Units is not said to exceed them",
+  );
+  assert.equal(
+    ABOVE_UNITS.test(warningOf(order, sums, room + 1)),
+    record.corrections > 0,
+    "only plain goodwill may exceed Units",
+  );
   assert.doesNotMatch(warningOf(order, sums, open) || "", ABOVE_OPEN, "an amount up to Open is not said to exceed it");
-  assert.deepEqual(amountsIn(warningOf(order, sums, open + 1), ABOVE_OPEN), open ? [open] : [], "an amount above Open gets a warning");
+  assert.deepEqual(
+    amountsIn(warningOf(order, sums, open + 1), ABOVE_OPEN),
+    open ? [open] : [],
+    "an amount above Open gets a warning",
+  );
   if (hasUnit(history, 0)) assert.ok(!warningOf(order, sums, 0, book(true)), "a return for nothing gets no warning");
   const surplus = amountsIn(warnings.surplusNote(order, sums), /€([\d.]+) has gone back/);
   assert.deepEqual(surplus, money > units ? [money - units] : [], "only money that no units set off is to deduct");
@@ -55,7 +68,11 @@ function checkLastStep(history, entries) {
   if (kind === "void") {
     const [{ units }, { paid }] = [recordedSums(before, known), history.record];
     const warning = warnings.voidWarning(before.order, sums, before.order.refunds[index]);
-    assert.deepEqual(amountsIn(warning, BELOW_UNITS), paid < units ? [paid, units] : [], "a void warns if it leaves Money below Units");
+    assert.deepEqual(
+      amountsIn(warning, BELOW_UNITS),
+      paid < units ? [paid, units] : [],
+      "a void warns if it leaves Money below Units",
+    );
     return;
   }
   if (kind === "chargeback") return;
@@ -68,7 +85,11 @@ function checkLastStep(history, entries) {
     kind === "again"
       ? warnings.refundAgainWarning(before.order, sums, before.order.refunds[index])
       : warningOf(before.order, sums, amount, lines);
-  assert.deepEqual(amountsIn(warning, ABOVE_UNITS), mustWarn ? [money, units] : [], "a refund warns if it takes Money above Units");
+  assert.deepEqual(
+    amountsIn(warning, ABOVE_UNITS),
+    mustWarn ? [money, units] : [],
+    "a refund warns if it takes Money above Units",
+  );
 }
 
 function offersAgain({ order, entries, steps }, index) {

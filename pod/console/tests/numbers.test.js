@@ -65,7 +65,11 @@ test("a refused quantity stops its form, and digits or grouped thousands are rec
   await type(controlOf("Units"), "12,00");
   await review({});
   assert.equal(await title(), "Receive grouped");
-  for (const [text, units] of [["1200", "1,200"], [" 12 ", "12"], ["10,000", "10,000"]]) {
+  for (const [text, units] of [
+    ["1200", "1,200"],
+    [" 12 ", "12"],
+    ["10,000", "10,000"],
+  ]) {
     await type(controlOf("Units"), text);
     await review({});
     assert.equal(await title(), `Receive ${units} units of grouped?`);
@@ -132,7 +136,8 @@ test("amounts and prices take only the decimals and the grouping that their curr
     await open(path);
     await press(page, action);
     for (const [currency, text, asAmount, asPrice = asAmount] of AMOUNTS) {
-      const choice = currency === "No currency" ? { Currency: [currency] } : { Currency: ["other"], "Three-letter": currency };
+      const choice =
+        currency === "No currency" ? { Currency: [currency] } : { Currency: ["other"], "Three-letter": currency };
       await review({ ...choice, [label]: text, ...more });
       const [refusal] = await page.locator("dialog .bad").allTextContents();
       assert.match(refusal ?? (await title()), path === item ? asPrice : asAmount, `${text} ${currency} in ${action}`);
@@ -145,7 +150,10 @@ test("a refund's amount and tax are read likewise", async () => {
   const { order } = await sell("yen", { currency: "JPY", ship: false });
   await open(order);
   await press(page, "Refund");
-  for (const fields of [{ Amount: "1.000", Tax: "0" }, { Amount: "1,063", Tax: "1.0" }]) {
+  for (const fields of [
+    { Amount: "1.000", Tax: "0" },
+    { Amount: "1,063", Tax: "1.0" },
+  ]) {
     await review(fields);
     await shows(page, "dialog .bad", "has too many decimals: JPY has none. Write it like 1234 or 1,234.");
   }

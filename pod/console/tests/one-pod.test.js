@@ -28,7 +28,11 @@ test("a cluster that would gain no copies does not grow, and names the way on", 
 
 test("a number of pods is read as it was typed, or refused", async () => {
   const field = page.getByLabel("Number of pods");
-  for (const [text, refusal] of [["3,0", /whole number/], ["65", /from 1 to 64/], ["3", /^$/]]) {
+  for (const [text, refusal] of [
+    ["3,0", /whole number/],
+    ["65", /from 1 to 64/],
+    ["3", /^$/],
+  ]) {
     await field.clear();
     await field.pressSequentially(text);
     assert.match(await field.evaluate((input) => input.validationMessage), refusal);

@@ -144,7 +144,8 @@ test("an amount for a unit that a chargeback names gets a warning, unlike plain 
 
 test("a voided return gets its three sums, and no verdict on the page or in any form", async () => {
   const { order } = await sellFour("mistaken", { return: { lines: units(1, true) }, goodwill: { amount: "5" } });
-  const hasNoVerdict = async () => assert.doesNotMatch(await page.locator("body").innerHTML(), /\bowe[sd]?\b|\bdebt|\bworth\b/i);
+  const hasNoVerdict = async () =>
+    assert.doesNotMatch(await page.locator("body").innerHTML(), /\bowe[sd]?\b|\bdebt|\bworth\b/i);
   await open(order);
   await page.getByRole("button", { name: "Void refund" }).first().click();
   await review({ Reason: "entered by mistake" });
@@ -317,7 +318,11 @@ test("a form offers restocking only while it has units of stock", async () => {
   for (const action of ["Refund", "Cancel"]) {
     await open(order);
     await press(page, action);
-    for (const [shelf, postage, isOffered] of [["0", "0", false], ["0", "1", false], ["1", "1", true]]) {
+    for (const [shelf, postage, isOffered] of [
+      ["0", "0", false],
+      ["0", "1", false],
+      ["1", "1", true],
+    ]) {
       await controlOf("Units of shelf").fill(shelf);
       await controlOf("Units of postage").fill(postage);
       assert.equal(await controlOf("Put the units").isVisible(), isOffered, `${action} ${shelf} and ${postage}`);
@@ -352,7 +357,10 @@ test("the steps for a wallet that is too low for a void leave the customer with 
   await prepare("Void refund", { Reason: "the card is closed" }, "?");
   await press(page, "Confirm");
   await shows(page, "dialog .bad", /^Nothing was recorded. The customer's wallet has too little money for this.$/);
-  assert.match(await warnings(), /takes €50.00 out of the wallet, which has only €20.00.*has spent the missing €30.00.*is a gift/);
+  assert.match(
+    await warnings(),
+    /takes €50.00 out of the wallet, which has only €20.00.*has spent the missing €30.00.*is a gift/,
+  );
   assert.deepEqual(await texts("dialog ol li"), [
     "Add €30.00 with Adjust wallet, on the customer's page.",
     "Void this refund.",
@@ -375,7 +383,10 @@ test("the steps for a wallet that is too low for a void leave the customer with 
   await open(customer);
   await act("Adjust wallet", { Change: ["take"], Amount: "30", Reason: "after a void" }, "Take €30.00");
   const { refunded, refunds } = await v1(order);
-  assert.deepEqual([refunded, refunds.at(-1).external_amount, (await v1(customer)).balances], ["100", "50", { EUR: "20" }]);
+  assert.deepEqual(
+    [refunded, refunds.at(-1).external_amount, (await v1(customer)).balances],
+    ["100", "50", { EUR: "20" }],
+  );
 });
 
 test("there are no such steps if a repeat would have another wallet part", async () => {

@@ -14,7 +14,10 @@ const CHECK_HISTORY = "Check in the history that the customer is not paid twice.
 /** Warns of a void that leaves less money gone back than units. A void leaves the refund's units as they are. */
 export function voidWarning(order: Order, sums: RefundSums, refund: Refund): Warning {
   const total = sums.money - exact(refund.amount);
-  return total < sums.units && `After this void, ${money(total, order.currency)} has gone back in all, ${besideUnits(order, sums.units)}.`;
+  return (
+    total < sums.units &&
+    `After this void, ${money(total, order.currency)} has gone back in all, ${besideUnits(order, sums.units)}.`
+  );
 }
 
 /** Money that a refund of units may have to deduct, because no earlier units account for it. */
@@ -25,7 +28,8 @@ export const surplusNote = ({ currency }: Order, sums: RefundSums): string | fal
 
 /** Warns of a new refund that may pay what the customer already has. */
 export function refundTwiceWarning(order: Order, sums: RefundSums, lines: LineUnits[], amount: bigint): Warning {
-  if (lines.length) return askForCheck(aboveUnits(order, { ...sums, units: sums.units + unitsValue(order, lines) }, amount));
+  if (lines.length)
+    return askForCheck(aboveUnits(order, { ...sums, units: sums.units + unitsValue(order, lines) }, amount));
   // Without a chargeback or a void, an amount above the units is plain goodwill.
   const corrections = namedCorrections(order);
   const excess = corrections !== "" && aboveUnits(order, sums, amount);
@@ -48,7 +52,8 @@ export function mayRefundAgain(order: Order, index: number, entries: Entry[]): b
   );
 }
 
-const askForCheck = (...findings: Warning[]): Warning => findings.some(Boolean) && present(...findings, CHECK_HISTORY).join(" ");
+const askForCheck = (...findings: Warning[]): Warning =>
+  findings.some(Boolean) && present(...findings, CHECK_HISTORY).join(" ");
 
 const besideUnits = ({ currency }: Order, units: bigint): string =>
   `and the units that are recorded as cancelled or returned come to ${money(units, currency)}`;

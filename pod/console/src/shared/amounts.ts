@@ -31,6 +31,7 @@ export function decimal(amount: bigint): string {
 
 export const sum = (amounts: bigint[]) => amounts.reduce((total, amount) => total + amount, 0n);
 
+// biome-ignore lint/complexity/useMathMinMax: `Math.min` takes no bigint.
 export const min = (...amounts: bigint[]) => amounts.reduce((least, amount) => (amount < least ? amount : least));
 
 export const max = (a: bigint, b: bigint) => (a > b ? a : b);

@@ -35,7 +35,11 @@ function stepsToRepeat(part: string, missing: string): HTMLElement {
   return make(
     "div",
     "stack",
-    make("p", "", "It is no gift only if you repeat the refund with the same wallet part. For that, note these steps, and take all four:"),
+    make(
+      "p",
+      "",
+      "It is no gift only if you repeat the refund with the same wallet part. For that, note these steps, and take all four:",
+    ),
     make("ol", "effects", ...steps.map((step) => make("li", "", step))),
   );
 }

@@ -22,7 +22,13 @@ export function shareForm(query: Query): HTMLElement {
     share.packers > 1
       ? `This list and Next parcel have only share ${share.packer} of ${share.packers}. Each other share needs its own packer.`
       : "Several packers? Each takes another number, and gets other parcels.";
-  const controls = form("inline", apply, field("Packer", packer.control), field("of", packers.control), make("button", "", "Set"));
+  const controls = form(
+    "inline",
+    apply,
+    field("Packer", packer.control),
+    field("of", packers.control),
+    make("button", "", "Set"),
+  );
   return make("div", "heading", muted(explanation), controls);
 }
 

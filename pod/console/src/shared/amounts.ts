@@ -54,7 +54,7 @@ export const inCurrency = (currency: Currency) => (currency ? `in ${currency}` :
 /** Reads a unit price that a person has typed. It may have more decimals than its currency, unless those are all zeros. */
 export function parsePrice(typed: string, currency: Currency): bigint {
   const { value, furtherDecimals } = parseNumber(typed, currency);
-  // Whoever writes 17.000 yen or 1.500 euros probably means thousands.
+  // 17.000 yen or 1.500 euros probably mean thousands.
   if (/^0+$/.test(furtherDecimals)) throw tooManyDecimals(typed, currency);
   return value;
 }

@@ -46,7 +46,7 @@ async fn search(store: &Store, at: Option<LedgerTime>, keeps_carts: bool) -> Res
         return Ok("no time can be restored from this backup".to_owned());
     };
     let overall = format!("the latest time that can be restored is {}", shapes::time(latest));
-    // Whoever asks for an earlier time wants to undo what came after it, which `latest` would bring back.
+    // A user who asks for an earlier time wants to undo what came after it, which `latest` would bring back.
     let Some(at) = at.filter(|at| *at < latest) else {
         return Ok(format!("{overall}: give that time to `kassa restore` with --at"));
     };

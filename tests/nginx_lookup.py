@@ -118,9 +118,13 @@ def wait_until(condition, nginx, folder):
         time.sleep(0.05)
 
 
-def listens():
-    with socket.socket() as connection:
-        return connection.connect_ex(("127.0.0.1", FRONT)) == 0
+def answers():
+    """An open port is not enough: `nginx -t` listens too, and resets its connections when it exits."""
+    try:
+        put()
+    except ConnectionError:
+        return False
+    return True
 
 
 @contextlib.contextmanager
@@ -208,6 +212,6 @@ with tempfile.TemporaryDirectory() as work:
     check_that_the_wait_ends(Path(work))
     with waiting_for_a_name(Path(work)) as front:
         write_conf(Path(work), address(0))
-        wait_until(listens, front, Path(work))
+        wait_until(answers, front, Path(work))
         check()
 print("nginx waits for names, follows the pods, and repeats requests meanwhile")

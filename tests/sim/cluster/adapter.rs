@@ -107,6 +107,7 @@ pub fn recover(
             history_bytes_max: scenario.history_bytes_max,
             copy_part_bytes: COPY_PART_BYTES,
             copy_window: COPY_WINDOW,
+            copies_bytes_max: if scenario.conditions.are_pods_small { 8 << 10 } else { 1 << 30 },
             // With the short target, a resize soon falls behind and moves shards in parallel. With the long
             // one, it can pause between moves.
             resize_aim: Span::from_millis(if scenario.log_bytes_max == SHORT_LOG { 500 } else { 5_000 }),

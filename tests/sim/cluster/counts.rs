@@ -27,6 +27,8 @@ pub struct Counts {
     /// Zones whose disks were all destroyed, and how many of them while a membership was joint.
     pub lost_zones: u64,
     pub zones_lost_in_moves: u64,
+    /// Recoveries of a majority while a pod stayed away.
+    pub absences: u64,
     /// Runs that ended with a sale while a zone was down.
     pub sales_without_a_zone: u64,
     /// Events that were read from the feed, and audits that passed.

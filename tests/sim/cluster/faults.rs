@@ -107,6 +107,8 @@ pub const SETTLING_US: u64 = 3_000_000;
 /// The periods, called storms, in which faults or their after-effects may disturb requests.
 pub struct Weather {
     storms: Vec<Storm>,
+    /// By how much each storm lasts longer, because of the seed's lasting conditions.
+    slowed_us: u64,
 }
 
 struct Storm {
@@ -125,7 +127,20 @@ impl Weather {
             // A lost disk may have had the only copy of some cart edits, so the strict checks stay off.
             for_good: matches!(fault.kind, Kind::Rot { .. } | Kind::LostDisk { .. } | Kind::LostZone { .. }),
         }));
-        Self { storms }
+        Self { storms, slowed_us: 0 }
+    }
+
+    pub fn slowed_by(self, slowed_us: u64) -> Self {
+        Self { slowed_us, ..self }
+    }
+
+    /// Adds a storm whose end is not known yet. [`Self::end_storm`] ends it.
+    pub fn begin_storm(&mut self, from_us: u64) {
+        self.storms.push(Storm { from_us, to_us: u64::MAX - self.slowed_us, for_good: false });
+    }
+
+    pub fn end_storm(&mut self, at_us: u64) {
+        self.storms.last_mut().expect("a storm has begun").to_us = at_us + AFTERMATH_US;
     }
 
     /// Extends the start-up period, in which leaders may change without any fault, until the time `us`.
@@ -135,13 +150,13 @@ impl Weather {
 
     /// Whether nothing was broken between the two moments.
     pub fn calm(&self, from_us: u64, to_us: u64) -> bool {
-        let over = |storm: &Storm| !storm.for_good && from_us > storm.to_us;
+        let over = |storm: &Storm| !storm.for_good && from_us > storm.to_us + self.slowed_us;
         self.storms.iter().all(|storm| to_us < storm.from_us || over(storm))
     }
 
     /// Whether all pods that still live heard each other between the two moments: none is behind.
     pub fn connected(&self, from_us: u64, to_us: u64) -> bool {
-        self.storms.iter().all(|storm| to_us < storm.from_us || from_us > storm.to_us)
+        self.storms.iter().all(|storm| to_us < storm.from_us || from_us > storm.to_us + self.slowed_us)
     }
 }
 

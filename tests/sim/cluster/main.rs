@@ -13,7 +13,8 @@
 //!
 //! # Layout
 //! - [`run`] takes one seed through the three phases, and is the place to start reading. [`seeds`] runs many.
-//! - A [`scenario`] has the parameters that a seed draws. A [`setting`] can fix some of them.
+//! - A [`scenario`] has the parameters that a seed draws, among them the [`conditions`] that last. A [`setting`] can fix
+//!   some of them.
 //! - The [`world`] is the event queue. It drives the [`pod`]s, the [`net`] and the [`clients`].
 //! - A pod has a node that [`adapter`] builds, a [`disk`] with its [`writer`], and a [`wall`] clock.
 //! - [`faults`] schedules the failures. An operator replaces [`lost`] disks, changes [`sizes`], and runs an
@@ -36,6 +37,7 @@ mod batched;
 mod bursts;
 mod clients;
 mod clocks;
+mod conditions;
 mod copied;
 mod counts;
 mod disk;
@@ -51,6 +53,7 @@ mod growth;
 mod held;
 mod holds;
 mod joined;
+mod lasting;
 mod late;
 mod leaving;
 mod ledger;

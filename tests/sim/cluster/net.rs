@@ -3,10 +3,13 @@
 //! A cut delays frames, as TCP does. A reset loses the frames in flight. The sender learns of a reset by
 //! `Link { up: false }`, and of the new link by `Link { up: true }`.
 //!
+//! A pod may be behind a thin link, which all its peers share. Frames pass that link one after the other, at its rate.
+//!
 //! The caller schedules each frame's arrival, with a [`Ticket`]. Any later change of the link's state
 //! invalidates the ticket, and so cancels that arrival.
 
 use crate::adapter::Message;
+use crate::conditions::Conditions;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::VecDeque;
@@ -37,6 +40,8 @@ struct Link {
     queue: VecDeque<(usize, Vec<Message>)>,
     /// The encoded size of the queued frames. It is counted only if `backlog_bytes_max` is set.
     bytes: usize,
+    /// When the last frame in the queue has passed the receiver's thin link.
+    passed_us: u64,
     /// When the last frame in the queue arrives; a later one never arrives before it.
     last_due_us: u64,
     ticket: u64,
@@ -47,6 +52,9 @@ pub struct Net {
     pods: usize,
     links: Vec<Link>,
     pub backlog_bytes_max: Option<usize>,
+    pub conditions: Conditions,
+    /// The encoded size of the frames that were sent to each pod. It is counted only if `backlog_bytes_max` is set.
+    pub sent_bytes: Vec<usize>,
 }
 
 /// The result of sending a frame.
@@ -63,17 +71,19 @@ pub enum Sent {
 }
 
 impl Net {
-    pub fn new(pods: usize, delay: Delay, backlog_bytes_max: Option<usize>) -> Self {
+    pub fn new(pods: usize, delay: Delay, backlog_bytes_max: Option<usize>, conditions: Conditions) -> Self {
         let link = || Link {
             up: false,
             cut: false,
             queue: VecDeque::new(),
             bytes: 0,
+            passed_us: 0,
             last_due_us: 0,
             ticket: 0,
             delay,
         };
-        Self { pods, links: (0..pods * pods).map(|_| link()).collect(), backlog_bytes_max }
+        let links = (0..pods * pods).map(|_| link()).collect();
+        Self { pods, links, backlog_bytes_max, conditions, sent_bytes: vec![0; pods] }
     }
 
     pub fn pairs(&self) -> impl Iterator<Item = Pair> + use<> {
@@ -97,10 +107,24 @@ impl Net {
         }
         link.bytes += bytes;
         link.queue.push_back((bytes, frame));
-        if link.cut {
-            return Sent::Held;
+        let (is_cut, ticket) = (link.cut, Ticket(link.ticket));
+        self.sent_bytes[pair.to] += bytes;
+        if is_cut { Sent::Held } else { Sent::Due(self.next_due(now_us, rng, pair, bytes), ticket) }
+    }
+
+    /// When a frame of this size arrives, if it leaves now.
+    fn next_due(&mut self, now_us: u64, rng: &mut ChaCha8Rng, pair: Pair, bytes: usize) -> u64 {
+        let mut passed_us = now_us;
+        if let Some(Some(rate)) = self.conditions.rates.get(pair.to) {
+            let sharing = self.links.iter().skip(pair.to).step_by(self.pods);
+            passed_us = sharing.map(|link| link.passed_us).fold(now_us, u64::max) + bytes as u64 * 1_000_000 / rate;
         }
-        Sent::Due(link.next_due(now_us, rng), Ticket(link.ticket))
+        let one_way_us = self.conditions.one_way_us(pair);
+        let link = self.link(pair);
+        let due = passed_us + one_way_us + link.delay.base_us + rng.random_range(0..=link.delay.jitter_us);
+        link.passed_us = passed_us;
+        link.last_due_us = link.last_due_us.max(due);
+        link.last_due_us
     }
 
     /// Takes the link's next frame. `None` if the link's state has changed since `ticket` was issued.
@@ -119,6 +143,7 @@ impl Net {
         let link = self.link(pair);
         link.queue.clear();
         link.bytes = 0;
+        link.passed_us = 0;
         link.ticket += 1;
         std::mem::replace(&mut link.up, false)
     }
@@ -162,8 +187,10 @@ impl Net {
         }
         link.ticket += 1;
         link.last_due_us = 0;
-        let dues = (0..link.queue.len()).map(|_| link.next_due(now_us, rng)).collect();
-        (dues, Ticket(link.ticket))
+        link.passed_us = 0;
+        let ticket = Ticket(link.ticket);
+        let sizes: Vec<usize> = link.queue.iter().map(|(bytes, _)| *bytes).collect();
+        (sizes.into_iter().map(|bytes| self.next_due(now_us, rng, pair, bytes)).collect(), ticket)
     }
 
     pub fn set_delay(&mut self, pair: Pair, delay: Delay) {
@@ -175,14 +202,6 @@ fn encoded_bytes(frame: &[Message]) -> usize {
     postcard::to_vec(frame).expect("messages encode").len()
 }
 
-impl Link {
-    fn next_due(&mut self, now_us: u64, rng: &mut ChaCha8Rng) -> u64 {
-        let due = now_us + self.delay.base_us + rng.random_range(0..=self.delay.jitter_us);
-        self.last_due_us = self.last_due_us.max(due);
-        self.last_due_us
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -192,7 +211,7 @@ mod tests {
     const BA: Pair = Pair { from: 1, to: 0 };
 
     fn net() -> (Net, ChaCha8Rng) {
-        let mut net = Net::new(2, Delay { base_us: 100, jitter_us: 900 }, None);
+        let mut net = Net::new(2, Delay { base_us: 100, jitter_us: 900 }, None, Conditions::default());
         assert!(net.connect(AB));
         (net, ChaCha8Rng::seed_from_u64(3))
     }
@@ -242,6 +261,19 @@ mod tests {
         assert_eq!(dues.len(), 2);
         assert!(dues.is_sorted() && dues[0] > 10);
         assert!(net.arrive(AB, ticket).is_some() && net.arrive(AB, ticket).is_some());
+    }
+
+    #[test]
+    fn senders_share_a_thin_link() {
+        let rates = vec![None, None, Some(1_000)];
+        let conditions = Conditions { rates, ..Conditions::at_distance(3, 100) };
+        let mut net = Net::new(3, Delay { base_us: 0, jitter_us: 0 }, Some(9), conditions);
+        let mut rng = ChaCha8Rng::seed_from_u64(3);
+        let dues = [(0, 2), (1, 2), (0, 1)].map(|(from, to)| {
+            net.connect(Pair { from, to });
+            due(&net.send(0, &mut rng, Pair { from, to }, Vec::new())).0
+        });
+        assert_eq!(dues, [1_050, 2_050, 50], "an empty frame has one byte");
     }
 
     #[test]

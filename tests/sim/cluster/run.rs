@@ -2,6 +2,7 @@
 //! results.
 
 use crate::adapter::Status;
+use crate::conditions;
 use crate::counts::Counts;
 use crate::pod::State;
 use crate::scenario::Scenario;
@@ -17,6 +18,14 @@ use rand_chacha::ChaCha8Rng;
 const ENDS_WITHIN_US: u64 = 40_000_000;
 /// After the last request, all background work must finish within this time.
 const RESTS_WITHIN_US: u64 = 40_000_000;
+/// After the faults, a majority must have leaders and be ready within this time.
+const RECOVERS_WITHIN_US: u64 = 15_000_000;
+/// Under lasting conditions, each of these limits grows by the time for so many round trips, and for sending a pod's data
+/// so many times.
+const RECOVERY_ROUND_TRIPS: u64 = 100;
+const RECOVERY_COPIES: usize = 4;
+/// The limit for requests also grows by this many round trips for each request that a client has to make.
+const REQUEST_ROUND_TRIPS: u64 = 8;
 /// How often the simulator checks whether the cluster is idle.
 const LOOK_US: u64 = 100_000;
 /// The most events of one seed. This is far above normal, so only an endless loop reaches it.
@@ -40,6 +49,9 @@ pub fn run(seed: u64, setting: &Setting, talks: bool) -> Result<Ran, String> {
     let mut scenario = Scenario::of(&mut rng);
     setting.apply(&mut scenario);
     zones::draw(&mut scenario, setting.zones, rng.clone());
+    if !setting.is_ideal {
+        conditions::draw(&mut scenario, rng.clone());
+    }
     if talks {
         eprintln!("{scenario:#?}");
     }
@@ -54,11 +66,14 @@ pub fn lead(world: &mut World) -> Result<Ran, String> {
     let faults_end_us = world.scenario.faults_end_us;
     until(world, faults_end_us, |_| false)?;
     world.mend();
-    until(world, faults_end_us + ENDS_WITHIN_US, |world| world.clients.all_idle())?;
+    if let Some(pod) = world.due_to_be_absent() {
+        recover_without(world, pod)?;
+    }
+    until(world, world.requests_end_by_us(), |world| world.clients.all_idle())?;
     if !world.clients.all_idle() {
         return Err(format!("requests without an end:\n  {}", world.clients.stuck().join("\n  ")));
     }
-    let ends_by_us = world.now_us + ENDS_WITHIN_US;
+    let ends_by_us = world.requests_end_by_us();
     while world.clients.workload.end_holds() {
         world.begin_clients();
         until(world, ends_by_us, |world| world.clients.all_idle())?;
@@ -67,7 +82,7 @@ pub fn lead(world: &mut World) -> Result<Ran, String> {
         }
     }
     world.stop_readers()?;
-    let rests_by_us = world.now_us + RESTS_WITHIN_US;
+    let rests_by_us = world.after_us(RESTS_WITHIN_US);
     while let Some(open) = world.open() {
         world.scale_again();
         if world.now_us >= rests_by_us {
@@ -79,7 +94,7 @@ pub fn lead(world: &mut World) -> Result<Ran, String> {
     // Read everything twice, from random pods, to check that the pods agree.
     for _ in 0..2 {
         world.read_everything();
-        let by_us = world.now_us + ENDS_WITHIN_US;
+        let by_us = world.requests_end_by_us();
         until(world, by_us, |world| world.clients.all_idle())?;
         if !world.clients.all_idle() {
             return Err(format!("last reads without an end:\n  {}", world.clients.stuck().join("\n  ")));
@@ -100,6 +115,25 @@ pub fn lead(world: &mut World) -> Result<Ran, String> {
     Ok(Ran { counts: world.counts, report, virtual_us })
 }
 
+/// Kills a pod, and starts it again only when the others have recovered: each shard is led, and each of them is ready.
+fn recover_without(world: &mut World, pod: usize) -> Result<(), String> {
+    world.weather.begin_storm(world.now_us);
+    world.absent = Some(pod);
+    world.kill(pod, true, 0);
+    let by_us = world.after_us(RECOVERS_WITHIN_US);
+    while let unrecovered @ [_, ..] = &world.unrecovered()[..] {
+        if world.now_us >= by_us {
+            return Err(format!("no recovery without p{pod}:\n  {}", unrecovered.join("\n  ")));
+        }
+        until(world, world.now_us + LOOK_US, |_| false)?;
+    }
+    world.counts.absences += 1;
+    world.absent = None;
+    world.start(pod);
+    world.weather.end_storm(world.now_us);
+    Ok(())
+}
+
 /// Steps the world until the time `until_us`, or until `holds` returns true.
 pub fn until(world: &mut World, until_us: u64, holds: impl Fn(&World) -> bool) -> Result<(), String> {
     while !holds(world) && world.step(until_us) {
@@ -111,6 +145,40 @@ pub fn until(world: &mut World, until_us: u64, holds: impl Fn(&World) -> bool) -
 }
 
 impl World {
+    /// The time after `span_us`, plus what the lasting conditions may add to a recovery.
+    fn after_us(&self, span_us: u64) -> u64 {
+        let bytes = self.pods.iter().map(|pod| pod.disk.bytes()).max().unwrap_or(0);
+        self.now_us + span_us + self.scenario.conditions.time_us(RECOVERY_ROUND_TRIPS, RECOVERY_COPIES * bytes)
+    }
+
+    fn requests_end_by_us(&self) -> u64 {
+        let each = self.scenario.operations.div_ceil(self.scenario.clients.max(1)) as u64;
+        self.after_us(ENDS_WITHIN_US) + self.scenario.conditions.time_us(each * REQUEST_ROUND_TRIPS, 0)
+    }
+
+    /// Describes the pods that are not ready, and the replicas without a leader that has committed in its term. The absent pod
+    /// is left out.
+    pub fn unrecovered(&self) -> Vec<String> {
+        let mut unrecovered = Vec::new();
+        let statuses: Vec<Option<Status>> = self.pods.iter().map(|pod| pod.status()).collect();
+        for (pod, status) in statuses.iter().enumerate() {
+            let Some(status) = status else {
+                let is_missed = self.absent != Some(pod) && !self.pods[pod].is_out;
+                unrecovered.extend(is_missed.then(|| format!("p{pod} is down")));
+                continue;
+            };
+            unrecovered.extend(status.not_ready.iter().map(|why| format!("p{pod} is not ready: {why}")));
+            for shard in &status.shards {
+                // A leader counts as behind until it has applied an entry of its own.
+                let is_led = shard.leader.is_some_and(|leader| statuses[usize::from(leader)].is_some());
+                if !is_led || shard.behind {
+                    unrecovered.push(format!("p{pod} {}/{} does not commit", shard.module, shard.shard));
+                }
+            }
+        }
+        unrecovered
+    }
+
     /// Describes all unfinished work in the cluster. `None` if the cluster is idle.
     fn open(&self) -> Option<Vec<String>> {
         let mut open = self.moves();

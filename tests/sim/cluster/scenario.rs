@@ -1,6 +1,7 @@
 //! The parameters of a run, which are drawn from the seed before it starts: cluster size, load, delays and
 //! limits.
 
+use crate::conditions::Conditions;
 use crate::net::Delay;
 use crate::setting::commit;
 use crate::wall::WrongClocks;
@@ -114,6 +115,7 @@ pub struct Scenario {
     pub history_bytes_max: usize,
     /// The most bytes that a link may queue before it is reset. `None` means no limit.
     pub backlog_bytes_max: Option<usize>,
+    pub conditions: Conditions,
 }
 
 /// Draws `other` in one seed of six.
@@ -203,6 +205,7 @@ impl Scenario {
             log_bytes_max: SHORT_LOG,
             history_bytes_max: SHORT_HISTORY,
             backlog_bytes_max: None,
+            conditions: Conditions::default(),
         }
     }
 
@@ -269,6 +272,7 @@ impl Scenario {
             log_bytes_max: SHORT_LOG,
             history_bytes_max: SHORT_HISTORY,
             backlog_bytes_max: None,
+            conditions: Conditions::default(),
         };
         if apart.random_ratio(1, 8) {
             drawn.bursts = true;

@@ -109,6 +109,7 @@ struct Totals {
     lost_zones: u64,
     zones_lost_in_moves: u64,
     sales_without_a_zone: u64,
+    absences: u64,
     upgrades: u64,
     feed_events: u64,
     audits: u64,
@@ -136,6 +137,7 @@ impl Totals {
         self.lost_zones += ran.counts.lost_zones;
         self.zones_lost_in_moves += ran.counts.zones_lost_in_moves;
         self.sales_without_a_zone += ran.counts.sales_without_a_zone;
+        self.absences += ran.counts.absences;
         self.upgrades += u64::from(ran.counts.is_upgraded);
         self.feed_events += ran.counts.feed_events;
         self.audits += ran.counts.audits;
@@ -151,7 +153,7 @@ impl Totals {
         println!(
             "{} seeds, {} s of virtual time: {} operations, {} checkouts answered, {} effects of /v1 ({} expiries), {} refusals, {} repeats, \
              {} faults, {} crashes with several rounds unsynced, {} frames, {} copies of shards, {} followers gone quiet, {} reads settled by a quorum, \
-             {} disks replaced, {} zones destroyed ({} in a joint move), {} sales without a zone, {} levels raised, {} events of the feed, {} audits, {} restores, {} trims, {} events with trace {:016x}; {} histories checked \
+             {} disks replaced, {} zones destroyed ({} in a joint move), {} sales without a zone, {} recoveries without a pod, {} levels raised, {} events of the feed, {} audits, {} restores, {} trims, {} events with trace {:016x}; {} histories checked \
              ({} undecided), {} sums; slowest seed {} took {} ms",
             self.seeds,
             self.virtual_us / 1_000_000,
@@ -171,6 +173,7 @@ impl Totals {
             self.lost_zones,
             self.zones_lost_in_moves,
             self.sales_without_a_zone,
+            self.absences,
             self.upgrades,
             self.feed_events,
             self.audits,
@@ -219,6 +222,7 @@ impl Totals {
         }
         if setting.is_free() {
             assert!(self.lost_zones.min(self.sales_without_a_zone) >= self.seeds / 250, "hardly a lost zone");
+            assert!(self.absences * 10 > self.seeds, "hardly a recovery without a pod");
         }
         if setting.has_ledger() {
             assert!(self.checked.effects > self.seeds * 10, "hardly a write of /v1");

@@ -62,6 +62,8 @@ pub struct Setting {
     commit: Option<Commit>,
     gathered: bool,
     size_changes: bool,
+    /// Whether the seeds draw no lasting conditions.
+    pub is_ideal: bool,
     commerce: Option<bool>,
     pods: Option<usize>,
     formed: Option<usize>,
@@ -95,6 +97,7 @@ impl Setting {
                 ("commit", "reserve") => setting.commit = Some(Commit::Reserve),
                 ("commit", "blocking") => setting.commit = Some(Commit::Blocking),
                 ("leaders", "gathered") => setting.gathered = true,
+                ("conditions", "ideal") => setting.is_ideal = true,
                 ("size", "changes") => setting.size_changes = true,
                 ("commerce", "on" | "off") => setting.commerce = Some(value == "on"),
                 ("pods", _) => setting.pods = Some(number()),

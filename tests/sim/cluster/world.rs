@@ -5,6 +5,7 @@
 
 use crate::adapter::{ClientId, Input, Message, Outcome, Part};
 use crate::clients::Clients;
+use crate::conditions;
 use crate::counts::Counts;
 use crate::faults::{self, Fault, Kind, Weather};
 use crate::ledger::Seen;
@@ -35,6 +36,9 @@ const SILENT_LINK_US: u64 = 1_500_000;
 const HANGING_WRITE_US: u64 = 5_000;
 /// How often the simulator checks whether the cluster can bear the loss of a zone that is due.
 const LOSE_ZONE_AGAIN_US: u64 = 70_000;
+/// At a distance and on thin links, the effects of a fault last longer by the time for this many round trips and bytes.
+const RECOVERY_ROUND_TRIPS: u64 = 30;
+const RECOVERY_BYTES: usize = 256 << 10;
 /// Two heartbeats on the slowest clock.
 const SILENCE_NOTICED_US: u64 = 200_000;
 
@@ -125,6 +129,8 @@ pub struct World {
     pub answers: Vec<(ClientId, Outcome)>,
     /// The traffic between pods. Measured only after a test sets `Some`.
     pub traffic: Option<Traffic>,
+    /// The pod that does not start, although the faults have ended.
+    pub absent: Option<usize>,
     faults: Vec<Fault>,
     /// The pending events, ordered by time and then by insertion.
     queue: BTreeMap<(u64, u64), Event>,
@@ -148,17 +154,18 @@ impl World {
         let mut world = Self {
             now_us: 0,
             pods,
-            net: Net::new(scenario.pods, scenario.delay, scenario.backlog_bytes_max),
+            net: Net::new(scenario.pods, scenario.delay, scenario.backlog_bytes_max, scenario.conditions.clone()),
             clients: Clients::new(&scenario, &mut rng),
             readers: Readers::new(apart),
             seen: Rc::default(),
-            weather: Weather::new(&faults),
+            weather: Weather::new(&faults).slowed_by(scenario.conditions.time_us(RECOVERY_ROUND_TRIPS, RECOVERY_BYTES)),
             counts: Counts::default(),
             replicas: Replicas::default(),
             operators: 0,
             size: None,
             answers: Vec::new(),
             traffic: None,
+            absent: None,
             queue: BTreeMap::new(),
             seq: 0,
             mended: false,
@@ -246,7 +253,7 @@ impl World {
     }
 
     pub fn start(&mut self, pod: usize) {
-        if self.pods[pod].state != State::Down || self.pods[pod].is_out {
+        if self.pods[pod].state != State::Down || self.pods[pod].is_out || self.absent == Some(pod) {
             return;
         }
         let others = self.others(pod);
@@ -375,7 +382,7 @@ impl World {
         }
     }
 
-    fn send(&mut self, from: usize, to: usize, messages: Vec<Message>) {
+    fn send(&mut self, from: usize, to: usize, mut messages: Vec<Message>) {
         self.counts.frames += 1;
         self.assert_level(from, &messages);
         let last_part = |message: &&Message| matches!(message, Message::Copy(Part { position: Some(_), .. }));
@@ -398,6 +405,14 @@ impl World {
             traffic.note(&messages);
         }
         let pair = Pair { from, to };
+        while self.scenario.conditions.splits_rounds && messages.len() > 1 && self.rng.random_ratio(1, 4) {
+            let rest = messages.split_off(self.rng.random_range(1..messages.len()));
+            self.send_frame(pair, std::mem::replace(&mut messages, rest));
+        }
+        self.send_frame(pair, messages);
+    }
+
+    fn send_frame(&mut self, pair: Pair, messages: Vec<Message>) {
         match self.net.send(self.now_us, &mut self.rng, pair, messages) {
             Sent::Due(at, ticket) => self.at(at, Event::Arrive { pair, ticket }),
             Sent::Held | Sent::Lost => {}
@@ -542,11 +557,17 @@ impl World {
         }
     }
 
-    fn heal(&mut self, pair: Pair) {
+    pub fn heal(&mut self, pair: Pair) {
         let (dues, ticket) = self.net.heal(self.now_us, &mut self.rng, pair);
         for at in dues {
             self.at(at, Event::Arrive { pair, ticket });
         }
+    }
+
+    /// The pod that is to stay away for a while after the faults, if the cluster can bear that.
+    pub fn due_to_be_absent(&self) -> Option<usize> {
+        let bears_it = conditions::bears_an_absence(&self.scenario, &self.faults);
+        self.scenario.conditions.absent.filter(|&pod| bears_it && !self.pods[pod].is_out)
     }
 
     /// Ends all faults: heals the links, resumes paused pods, and starts the pods that are down.

@@ -1,0 +1,125 @@
+//! The conditions that last to the end of a seed: distance, thin links, small pods, and a pod that stays away.
+//!
+//! Faults end before the simulator asks for progress. These conditions do not, so the cluster has to recover under them.
+
+use crate::faults::{Fault, Kind};
+use crate::net::Pair;
+use crate::scenario::{NGINX_TIMEOUT_US, Scenario};
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+
+/// The longest round trip that kassa supports.
+pub const ROUND_TRIP_US_MAX: u64 = 300_000;
+/// The limit of a thin link's queue. A real pod's is about a hundred times as large, and so is its data.
+pub const BACKLOG_BYTES_MAX: usize = 96 << 10;
+/// With this much history, a returning pod gets the entries that it has missed instead of snapshots.
+pub const LONG_HISTORY: usize = 256 << 10;
+/// A seed's clients should be done after about this time. At a distance, they therefore make fewer requests.
+const SHOPS_FOR_US: u64 = 15_000_000;
+/// The round trips of an average request.
+const REQUEST_ROUND_TRIPS: u64 = 3;
+const OPERATIONS_MIN: usize = 100;
+
+#[derive(Clone, Debug, Default)]
+pub struct Conditions {
+    /// For each pod, the round trip to each other pod. It adds to the scenario's delay. Empty if all pods are near.
+    pub round_trips_us: Vec<Vec<u64>>,
+    /// For each pod, the bytes a second that it can receive from all peers together. Empty if there is no limit.
+    pub rates: Vec<Option<u64>>,
+    /// Whether links split a round's messages into frames at random.
+    pub splits_rounds: bool,
+    /// Whether pods have the memory limits of the smallest pod, scaled to the seed's data.
+    pub are_pods_small: bool,
+    /// The pod that dies when the faults end, and stays away until the others have recovered without it.
+    pub absent: Option<usize>,
+}
+
+impl Conditions {
+    /// Puts all pods at the same distance from each other.
+    pub fn at_distance(pods: usize, round_trip_us: u64) -> Self {
+        Self { round_trips_us: by_pair(pods, |_, _| round_trip_us), ..Self::default() }
+    }
+
+    pub fn one_way_us(&self, pair: Pair) -> u64 {
+        self.round_trips_us.get(pair.from).map_or(0, |round_trips_us| round_trips_us[pair.to] / 2)
+    }
+
+    pub fn longest_round_trip_us(&self) -> u64 {
+        self.round_trips_us.iter().flatten().copied().max().unwrap_or(0)
+    }
+
+    /// The time for so many round trips, and for sending so many bytes, on the worst link.
+    pub fn time_us(&self, round_trips: u64, bytes: usize) -> u64 {
+        let rate = self.rates.iter().flatten().min();
+        round_trips * self.longest_round_trip_us() + rate.map_or(0, |rate| bytes as u64 * 1_000_000 / rate)
+    }
+}
+
+/// Draws the conditions of a seed, and fits the scenario to them. A separate random stream keeps the seed's other draws
+/// unchanged.
+pub fn draw(scenario: &mut Scenario, mut rng: ChaCha8Rng) {
+    rng.set_stream(11);
+    let pods = scenario.pods;
+    let conditions = Conditions {
+        round_trips_us: round_trips_us(pods, &mut rng),
+        rates: rates(pods, &mut rng),
+        splits_rounds: rng.random_bool(0.5),
+        are_pods_small: rng.random_bool(0.5),
+        absent: Some(rng.random_range(0..pods)).filter(|_| rng.random_bool(0.5)),
+    };
+    if !conditions.rates.is_empty() {
+        scenario.backlog_bytes_max = Some(BACKLOG_BYTES_MAX);
+        if rng.random_bool(0.5) {
+            scenario.history_bytes_max = LONG_HISTORY;
+        }
+    }
+    let request_us = conditions.time_us(REQUEST_ROUND_TRIPS, 0);
+    if let Some(each) = SHOPS_FOR_US.checked_div(request_us) {
+        let fitting = usize::try_from(each).expect("a short run") * scenario.clients;
+        scenario.operations = scenario.operations.min(fitting.max(OPERATIONS_MIN));
+    }
+    if conditions.time_us(1, 1) > 0 {
+        // Elsewhere the proxy may be less patient than nginx. Here, no request would fit into such a time-out.
+        scenario.proxy_timeout_us = scenario.proxy_timeout_us.max(NGINX_TIMEOUT_US);
+    }
+    scenario.conditions = conditions;
+}
+
+/// In half of the seeds, all pods are near. Otherwise all are far apart, or one is far from the rest, or each pair differs.
+fn round_trips_us(pods: usize, rng: &mut ChaCha8Rng) -> Vec<Vec<u64>> {
+    let longest = if rng.random_ratio(1, 4) { ROUND_TRIP_US_MAX } else { rng.random_range(0..ROUND_TRIP_US_MAX) };
+    let far = rng.random_range(0..pods);
+    match rng.random_range(0..6) {
+        0 => by_pair(pods, |_, _| longest),
+        1 => by_pair(pods, |one, other| if far == one || far == other { longest } else { 0 }),
+        2 => by_pair(pods, |_, _| rng.random_range(0..=longest)),
+        _ => Vec::new(),
+    }
+}
+
+/// A symmetric table, for which `value` is asked once for each pair of pods.
+fn by_pair(pods: usize, mut value: impl FnMut(usize, usize) -> u64) -> Vec<Vec<u64>> {
+    let below: Vec<Vec<u64>> = (0..pods).map(|one| (0..one).map(|other| value(one, other)).collect()).collect();
+    let of = |one: usize, other: usize| below[one.max(other)].get(one.min(other)).copied().unwrap_or(0);
+    (0..pods).map(|one| (0..pods).map(|other| of(one, other)).collect()).collect()
+}
+
+/// In a third of the seeds, one pod or each pod is behind a thin link. The thinnest carries a few times what the pods'
+/// heartbeats need.
+fn rates(pods: usize, rng: &mut ChaCha8Rng) -> Vec<Option<u64>> {
+    let rate = pods as u64 * rng.random_range(10_000..60_000);
+    let thin = rng.random_range(0..pods);
+    match rng.random_range(0..6) {
+        0 => (0..pods).map(|pod| (pod == thin).then_some(rate)).collect(),
+        1 => vec![Some(rate); pods],
+        _ => Vec::new(),
+    }
+}
+
+/// Whether each shard keeps its write quorum without any one pod, once these faults have ended.
+pub fn bears_an_absence(scenario: &Scenario, faults: &[Fault]) -> bool {
+    let changes_members = |fault: &Fault| {
+        matches!(fault.kind, Kind::Rot { .. } | Kind::LostDisk { .. } | Kind::LostZone { .. } | Kind::Scale(_))
+    };
+    scenario.bears_a_loss() && !faults.iter().any(changes_members)
+}

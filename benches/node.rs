@@ -91,7 +91,7 @@ impl tables::Disk for Disk {
 struct Pod {
     node: Node,
     disk: Disk,
-    /// Frames to itself: the first inputs of its next round.
+    /// Bundles to itself: the first inputs of its next round.
     own: VecDeque<Input>,
     inbox: VecDeque<Input>,
 }

@@ -66,6 +66,7 @@ impl Trio {
     fn step<T>(&mut self, me: PodId, step: impl FnOnce(&mut Replica, Time) -> T) -> T {
         let replica = &mut self.replicas[usize::from(me.0)];
         let result = step(replica, self.now);
+        replica.send_all_entries(self.now);
         let fx = &mut replica.out;
         // In memory everything is durable at once.
         black_box(&fx.persist);

@@ -88,6 +88,25 @@ impl Shard {
     }
     /// The one group that holds the cluster map and the batch records.
     pub const CLUSTER: Self = Self::new(Module::Cluster, 0);
+
+    /// Staged copies have the numbers from this one up to twice as much. No real shard has so high a number.
+    const STAGED: u16 = 1 << 14;
+
+    /// The name of this shard's *staged copy*: the place on a pod's disk where a snapshot is written while it arrives. Such a name
+    /// is never stored or sent.
+    #[must_use]
+    pub const fn staged(self) -> Self {
+        Self::new(self.module, self.no.0 | Self::STAGED)
+    }
+    #[must_use]
+    pub const fn is_staged(self) -> bool {
+        self.no.0 / Self::STAGED == 1
+    }
+    /// The shard whose staged copy this is. Any other shard is returned as it is.
+    #[must_use]
+    pub const fn unstaged(self) -> Self {
+        if self.is_staged() { Self::new(self.module, self.no.0 - Self::STAGED) } else { self }
+    }
 }
 
 impl From<PodId> for Member {

@@ -13,6 +13,8 @@
 //!   an input *after* the fsync, so a machine counts its own vote only once the vote is durable. Messages in
 //!   `send_early`, such as proposals, may be sent during the fsync.
 //! - The caller handles `events` in order, in the same step.
+//! - Steps leave bulk data unsent, because all shards share a link. After its steps, the caller asks a machine for that data
+//!   while the link has room: see [`paxos::Replica::unsent`] and [`eventual::Replica::unsent`].
 //!
 //! Time is a parameter ([`time::Time`]), and decides only when to ask, retry, suspect or expire. A refusal is an
 //! ordinary outcome, and never an error.

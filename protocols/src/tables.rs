@@ -4,15 +4,13 @@
 //! last checkpoint left on the [`Disk`], with all that has changed since in memory. The pure code reads through a disk
 //! and never writes through one: writes are effects.
 
-mod difference;
 mod records;
 #[cfg(test)]
 mod testing;
 mod void;
 mod walk;
 
-pub use difference::Difference;
-pub use walk::Page;
+pub use walk::{Chunk, Page};
 
 use crate::ids::Shard;
 use crate::time::ShardTime;
@@ -42,6 +40,11 @@ pub trait Disk: Send + Sync {
         let records = self.scan(shard, prefix, Some(after), limit);
         let upto = records.last().filter(|_| records.len() == limit).map(|(key, _)| key.clone());
         (records, upto)
+    }
+
+    /// How many more bytes snapshots may take in the store of this shard.
+    fn spare_bytes(&self, _shard: Shard) -> u64 {
+        u64::MAX
     }
 }
 
@@ -91,6 +94,30 @@ impl State {
             watched,
             walks: BTreeMap::new(),
         }
+    }
+
+    /// An empty state for a snapshot of this shard. Its checkpoints go to the shard's staged copy on the disk.
+    #[must_use]
+    pub fn staged(&self) -> Self {
+        Self::new(self.shard.staged(), self.watched, Arc::clone(&self.disk))
+    }
+
+    /// Replaces all records with those of `staged`, and ends all walks. Reads go to the staged copy until
+    /// [`Self::switched`].
+    pub fn replace(&mut self, staged: Self) {
+        debug_assert_eq!(staged.shard, self.shard.staged(), "the snapshot is of this shard");
+        *self = Self { reads: self.reads + staged.reads, writes: self.writes + staged.writes, ..staged };
+    }
+
+    /// Records that the disk has switched the shard to its staged copy.
+    pub const fn switched(&mut self) {
+        self.shard = self.shard.unstaged();
+    }
+
+    /// The shard, or the staged copy of a shard, under which the disk has these records.
+    #[must_use]
+    pub const fn stored_as(&self) -> Shard {
+        self.shard
     }
 
     /// The value of a record.
@@ -154,7 +181,7 @@ impl State {
             self.changed.push(Bytes::copy_from_slice(key));
         }
         for walk in self.walks.values_mut() {
-            walk.note(key);
+            walk.note(key, value.map_or(0, <[u8]>::len));
         }
         self.records.put(key, value, flags);
     }

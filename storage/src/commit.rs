@@ -3,6 +3,7 @@
 use crate::compaction;
 use crate::error::CommitError;
 use crate::filter::key_hash;
+use crate::generations::{Generations, is_staged};
 use crate::record::{GENERATIONS_KEY, HEADER_KEY, Header, PREFIX_BYTES};
 use crate::store::{State, Store};
 use fjall::{OwnedWriteBatch, PersistMode, UserKey};
@@ -24,7 +25,7 @@ impl Store {
     ///
     /// # Panics
     ///
-    /// If a key is longer than 65,529 bytes or a shard's number is 65,535.
+    /// If a key is longer than 65,529 bytes, a shard's number is 65,535, or a staged copy has not begun.
     pub fn commit<'a>(
         &self,
         changes: impl IntoIterator<Item = Change<'a>>,
@@ -32,28 +33,59 @@ impl Store {
     ) -> Result<(), CommitError> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let generations = self.generations.get();
-        let changes = changes.into_iter().map(|(shard, key, value)| {
-            assert!(shard != u16::MAX, "shard 65,535 is kept for the header");
-            assert!(key.len() <= KEY_BYTES_MAX, "a key of {} bytes is too long", key.len());
-            (generations.prefix(shard).with_full_key(key, UserKey::new), value)
-        });
-        self.commit_full_keys(&mut state, changes, sync)
+        // Writing the generations again makes compaction drop the garbage.
+        let record = std::mem::take(&mut state.has_leftovers).then(|| generations.encode());
+        self.commit_full_keys(&mut state, with_full_keys(changes, &generations, record.as_deref()), sync)
     }
 
-    /// Deletes all records of these shards, all or nothing. It costs one synced commit, however large they are.
+    /// Begins an empty staged copy of `shard`, unless the shard has one. It is read, written and cleared under the number
+    /// [`crate::staged`]. A staged copy is lost when the store is closed. On an error the caller aborts the process at once.
+    pub fn stage(&self, shard: u16) -> Result<(), CommitError> {
+        let _state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut generations = self.generations.get();
+        generations.stage(shard, &self.records).map_err(|source| self.failure(source))?;
+        self.generations.set(generations);
+        Ok(())
+    }
+
+    /// Commits and syncs a batch like [`Self::commit`]. In the same atomic write, each of the `shards` is replaced by its staged
+    /// copy.
+    ///
+    /// # Panics
+    ///
+    /// If one of the shards has no staged copy.
+    pub fn commit_and_switch<'a>(
+        &self,
+        changes: impl IntoIterator<Item = Change<'a>>,
+        shards: &[u16],
+    ) -> Result<(), CommitError> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let (before, mut after) = (self.generations.get(), self.generations.get());
+        shards.iter().for_each(|&shard| after.switch(shard));
+        self.commit_full_keys(&mut state, with_full_keys(changes, &before, Some(&after.encode())), true)?;
+        self.generations.set(after);
+        Ok(())
+    }
+
+    /// Deletes all records of these shards or staged copies, all or nothing. It costs one synced commit, however large they are.
     /// On an error the caller aborts the process at once.
     pub fn clear(&self, shards: &[u16]) -> Result<(), CommitError> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let mut generations = self.generations.get();
-        shards.iter().for_each(|&shard| generations.advance(shard));
-        let record = generations.encode();
+        let cleared = shards.iter().try_for_each(|&shard| generations.clear(shard, &self.records));
+        cleared.map_err(|source| self.failure(source))?;
         self.commit_full_keys(
             &mut state,
-            std::iter::once((GENERATIONS_KEY.into(), Some(&record[..]))),
+            with_full_keys([], &generations, Some(&generations.encode())),
             true,
         )?;
         self.generations.set(generations);
         Ok(())
+    }
+
+    fn failure(&self, source: fjall::Error) -> CommitError {
+        self.suspect();
+        CommitError::Database { dir: self.watched.dir().to_owned(), source }
     }
 
     fn commit_full_keys<'a>(
@@ -68,10 +100,7 @@ impl Store {
         std::thread::sleep(compaction::delay(&self.records));
         // The flag is cleared only on success, so that all later commits fail after an early return or a panic.
         state.failed = true;
-        self.watched
-            .watch(|| self.write(state, changes, sync))
-            .inspect_err(|_| self.suspect())
-            .map_err(|source| CommitError::Database { dir: self.watched.dir().to_owned(), source })?;
+        self.watched.watch(|| self.write(state, changes, sync)).map_err(|source| self.failure(source))?;
         state.failed = false;
         if sync {
             self.watched.synced.store(state.commit, Ordering::Release);
@@ -113,4 +142,20 @@ impl Store {
         (state.commit, state.previous_seqno) = (header.commit, header.seqno_floor);
         Ok(self.keys.renew(&self.records)?)
     }
+}
+
+/// The changes with their keys as they are stored, followed by the record of the generations if one is given.
+fn with_full_keys<'a: 'b, 'b>(
+    changes: impl IntoIterator<Item = Change<'a>>,
+    generations: &Generations,
+    record: Option<&'b [u8]>,
+) -> impl Iterator<Item = (UserKey, Option<&'b [u8]>)> {
+    let changes = changes.into_iter().map(|(shard, key, value)| {
+        let prefix = generations.prefix(shard);
+        assert!(shard != u16::MAX, "shard 65,535 is kept for the header");
+        assert!(!is_staged(prefix.shard), "the staged copy {shard} has not begun");
+        assert!(key.len() <= KEY_BYTES_MAX, "a key of {} bytes is too long", key.len());
+        (prefix.with_full_key(key, UserKey::new), value)
+    });
+    changes.chain(record.map(|record| (GENERATIONS_KEY.into(), Some(record))))
 }

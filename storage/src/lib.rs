@@ -21,7 +21,7 @@
 //! `log` is the log. `store` opens and reads, `filter` knows absent keys, `commit` is the one place where a pod writes, `watchdog` reports commits that
 //! hang, `record` is the form of records, `marker` the store's own small file, `preflight` the reading
 //! of journals, manifests and table files before fjall is let near them, `scrub` the reading of a large store's older
-//! table files after the start, `compaction` their merging, `generations` the clearing of shards,
+//! table files after the start, `compaction` their merging, `generations` the clearing and replacing of shards,
 //! `check` what `kassa check` says, `copy` the private copies that such commands open, [`junk_files`] the files of other programs;
 //! `builder` fills a new store in bulk, and [`failpoint`] crashes the process where a test wants it to.
 
@@ -53,6 +53,7 @@ pub use commit::Change;
 pub use copy::{COPY_PREFIX, PrivateCopy, copies_in_use, places_for_copies};
 pub use error::{CommitError, Damage, OpenError, ReadError, lacks_room};
 pub use filter::Filters;
+pub use generations::staged;
 pub use log::{InspectedLog, Log, SalvagedLog};
 pub use marker::check_format;
 pub use report::{Report, ShardReport};

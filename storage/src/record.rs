@@ -11,7 +11,7 @@ pub const RECORDS_ID: u64 = 1;
 
 /// The key of the batch header. It sorts after all shards' records, because no shard has the number 65,535.
 pub const HEADER_KEY: [u8; 2] = [0xff; 2];
-/// The key of the record that stores each shard's generation: how often the shard has been cleared.
+/// The key of the record that stores each shard's current generation.
 pub const GENERATIONS_KEY: [u8; 3] = [0xff; 3];
 
 /// The first record of each batch.
@@ -54,7 +54,7 @@ impl Header {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Prefix {
     pub shard: u16,
-    /// How often the shard had been cleared when the record was written.
+    /// Tells the record from those that the shard had before it was cleared or replaced.
     pub generation: u32,
 }
 
@@ -76,6 +76,11 @@ impl Prefix {
     pub fn encode(self) -> [u8; PREFIX_BYTES] {
         let [_, _, bytes @ ..] = (u64::from(self.shard) << 32 | u64::from(self.generation)).to_be_bytes();
         bytes
+    }
+
+    /// The lowest prefix that sorts after all keys with this one.
+    pub const fn next_generation(self) -> Self {
+        Self { generation: self.generation + 1, ..self }
     }
 
     pub fn full_key(self, key: &[u8]) -> Vec<u8> {

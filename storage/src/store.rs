@@ -131,6 +131,8 @@ pub struct State {
     pub commit: u64,
     pub previous_seqno: u64,
     pub failed: bool,
+    /// Whether an earlier process has left a staged copy behind, and compaction has not been told.
+    pub has_leftovers: bool,
 }
 
 impl Store {
@@ -195,6 +197,7 @@ impl Inspected {
         let read = |source| OpenError::Read { dir: dir.to_owned(), source };
         let header = read_newest(&records, marker, &inventory).map_err(read)?;
         generations.set(Generations::read(&records).map_err(read)?);
+        let has_leftovers = generations.get().has_leftovers(&records).map_err(|error| read(error.into()))?;
         if filter.is_none() {
             // Delete any unusable saved Bloom filter, which could look valid at a later start. Writing the marker file
             // below syncs the directory, and so makes the deletion durable.
@@ -215,7 +218,8 @@ impl Inspected {
             || compaction::start(dir, (&db, &records), generations.clone(), replaced, files, on_fault);
         let compaction = options.compacts.then(compact).transpose().map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
-        let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
+        let state =
+            State { commit: header.commit, previous_seqno: inventory.seqno, failed: false, has_leftovers };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
         Ok(Store {
             watchdog,
@@ -245,7 +249,7 @@ impl Store {
         prefix: &[u8],
         after: Option<&[u8]>,
     ) -> impl Iterator<Item = Result<(Bytes, Bytes), ReadError>> + use<> {
-        // Take the snapshot before reading the shard's key prefix, which `clear` changes. In the other order,
+        // Take the snapshot before reading the shard's key prefix, which a clearing or a switch changes. In the other order,
         // compaction could drop some records under the old prefix before the snapshot protects them.
         let (snapshot, shard) = (self.db.snapshot(), self.generations.prefix(shard));
         let start = shard.full_key(prefix);
@@ -282,9 +286,11 @@ impl Store {
             self.suspect();
             return Err(ReadError::Forgotten);
         }
-        // Discard the value if the shard was cleared during the lookup. Compaction may then have dropped the key's
+        // Look again if the shard was cleared or replaced during the lookup. Compaction may then have dropped the key's
         // newest value, so that the lookup found an older one.
-        let value = value.filter(|_| self.generations.prefix(shard) == prefix);
+        if self.generations.prefix(shard) != prefix {
+            return self.get(shard, key);
+        }
         Ok(value.map(|value| Bytes::copy_from_slice(&value)))
     }
 
@@ -319,6 +325,12 @@ impl Store {
             }
         }
         Ok((records, false))
+    }
+
+    /// The free space on the store's disk, less what compaction needs to go on.
+    #[must_use]
+    pub fn spare_bytes(&self) -> u64 {
+        compaction::spare_bytes(self.watched.dir())
     }
 
     /// Makes the next start verify all files. Called after a failed read or commit, which may indicate damage.
@@ -389,7 +401,7 @@ pub fn count(
             let (key, value) = guard.into_inner()?;
             let prefix =
                 Prefix::of(&key).ok_or_else(|| ReadError::Missing("the shard of a record".into()))?;
-            if !generations.is_cleared(prefix) {
+            if !generations.is_garbage(prefix, prefix) {
                 let shard = report.shards.entry(prefix.shard).or_default();
                 shard.records += 1;
                 shard.bytes += (key.len() - PREFIX_BYTES + value.len()) as u64;

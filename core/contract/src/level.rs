@@ -21,16 +21,12 @@ impl Level {
     pub const FIRST: Self = Self(1);
     /// The first level at which shards keep a ledger.
     pub const LEDGER: Self = Self(2);
-    /// The first level at which idle shards stop their heartbeats.
-    pub const QUIET: Self = Self(2);
-    /// The first level at which the checkouts of many shards share messages, and their confirmations share commands.
+    /// The first level at which the confirmations of many checkouts share commands.
     pub const CHECKOUT_BATCHES: Self = Self(3);
     /// The first level at which a restore or a forced recovery leaves an entry in each ledger.
     pub const FORKS: Self = Self(3);
     /// The first level with currencies, tax, shipping, holds that change, limits and locations.
     pub const COMMERCE: Self = Self(3);
-    /// The first level at which one message acknowledges the log entries of several shards.
-    pub const SHARED_ACKS: Self = Self(3);
     /// The first level at which a refund's default tax follows the refunded lines.
     pub const TAX_BY_LINES: Self = Self(4);
     /// The first level with settled refunds, voids, actors, the names of items, and lists of orders from the oldest on.

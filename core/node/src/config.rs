@@ -139,12 +139,18 @@ pub struct Limits {
     /// A cart shard counts as large if this many of its hash buckets hold carts. To compare itself with a peer, a large shard
     /// probes for differences before it lists its carts.
     pub orders_large_buckets: usize,
-    /// The memory limit for the incoming snapshots of all shards. A snapshot that exceeds it is abandoned.
-    pub copies_bytes_max: usize,
-    /// The approximate size of one chunk of a snapshot.
+    /// The memory for log entries that the shards together keep beyond their history, for peers that are catching up.
+    pub retained_bytes_max: usize,
+    /// The memory for all snapshots that this pod is sending, beside the chunks on the links.
+    pub walks_bytes_max: usize,
+    /// The approximate size limit of one chunk of a snapshot, and of one answer with carts.
     pub copy_part_bytes: usize,
-    /// The most unacknowledged chunks of a snapshot.
+    /// The most unacknowledged chunks of a snapshot for a near peer. A distant peer may get more.
     pub copy_window: u32,
+    /// The bounds of the window that limits the replicated data in flight to each peer. The upper bound must leave room in the
+    /// link's queue for the largest message.
+    pub in_flight_bytes_min: usize,
+    pub in_flight_bytes_max: usize,
     /// The target duration of a resize. While a resize is on schedule, it moves one shard per module at a time, with pauses.
     pub resize_aim: Span,
 }
@@ -204,11 +210,15 @@ impl Default for Limits {
             orders_asked_min: eventual::ASKED_MIN,
             orders_logged_max: 128,
             orders_large_buckets: eventual::LARGE_BUCKETS,
-            copies_bytes_max: 1 << 30,
-            // Eight chunks of 256 KiB put 2 MiB of a snapshot in flight. That keeps a link of 1 Gbit/s busy for a round trip,
-            // delays other messages by at most 20 ms, and is far below the limit of a link's queue.
+            retained_bytes_max: 256 << 20,
+            walks_bytes_max: 64 << 20,
+            // Eight chunks of 256 KiB put 2 MiB of a snapshot in flight. That keeps a link of 1 Gbit/s busy for a round trip of
+            // 10 ms, and gives neither pod much work in one round.
             copy_part_bytes: 256 << 10,
             copy_window: 8,
+            // A link of 2 Mbit/s carries the smallest window in 33 ms. The largest carries 400 Mbit/s at a round trip of 300 ms.
+            in_flight_bytes_min: 8 << 10,
+            in_flight_bytes_max: 16 << 20,
             // A resize then takes less than a minute, including the time to start the new pods.
             resize_aim: Span::from_millis(52_000),
         }

@@ -6,11 +6,11 @@
 //! The same code runs under the real event loop and in the simulator. Both drive a node in *rounds*:
 //!
 //! 1. wait for input until `next_wakeup`, drain what is there, *then* read the clock;
-//! 2. `step` each input (frames to oneself first), `tick`, then [`Node::end_round`], which gives one [`Round`];
+//! 2. `step` each input (bundles to oneself first), `tick`, then [`Node::end_round`], which gives one [`Round`];
 //! 3. hand `early` to the links and `replies` to the clients: they depend on nothing that this pod has yet to sync;
 //! 4. begin to write the `commit`, after all earlier ones; if [`Node::must_wait_for_disk`], wait until all are written;
 //!    abort the process if a write fails;
-//! 5. hand the frames of [`Node::release`] to the links, now and whenever a write ends; a frame to oneself is the first
+//! 5. hand the bundles of [`Node::release`] to the links, now and whenever a write ends; a bundle to oneself is the first
 //!    input of the next round.
 //!
 //! A loop that waits for every commit can use [`Node::flush`] instead.
@@ -24,7 +24,7 @@
 //!
 //! | folder | type | job |
 //! |---|---|---|
-//! | `io` | `RoundBuffer`, `Routes` | messages, what a round sends and logs, and who leads which shard |
+//! | `io` | `RoundBuffer`, `Window`, `Routes` | messages, what a round sends and logs, how much a link may carry, and who leads which shard |
 //! | `group` | `Group`, `Service` | one replicated shard of any module, and the calls that its leader serves |
 //! | `shards` | `Shards` | this pod's replicas of stock, payment, carts and the cluster group |
 //! | `router` | `Router` | takes clients' requests to the leaders, and repeats calls until they are answered |
@@ -32,7 +32,7 @@
 //! | `health` | `FailureDetector`, `Quiescence`, `Readiness`, `Timeouts` | which pods are slow, silent or stopping, and whether this one is idle or has caught up |
 //! | `disks` | `DiskRegistry`, `Refills` | which disk each pod has, and how a lost one is replaced |
 //! | `placement` | `Reconciler`, `Sending`, `Receiving` | moves replicas where the plan wants them, and sends snapshots |
-//! | `pod` | [`Node`] | puts the parts together |
+//! | `pod` | [`Node`] | puts the parts together, and decides which bulk data goes next |
 
 pub mod config;
 mod disks;
@@ -75,7 +75,7 @@ pub enum Input {
     Request { client: ClientId, request: Request, deadline: Time },
     /// A client has disconnected. Its request may still take effect.
     Gone { client: ClientId },
-    /// The messages that a peer, or this pod itself, has sent together, in the order sent.
+    /// A bundle of this pod to itself, or all or a part of a peer's bundle, in the order sent.
     Frame { from: PodId, messages: Vec<Message> },
     /// The connection on which this pod sends to `peer` came up or went down. If it went down, the messages queued on it are
     /// lost.
@@ -103,6 +103,12 @@ pub type Tables = Vec<(Module, Vec<(Shard, Change)>)>;
 /// A special change that deletes all records of its shard. Its key is empty, which no real key is. A commit that clears a shard
 /// has no other change for that shard. Reads may see the deletion only once it is durable.
 pub const CLEAR: Change = (Bytes::new(), None);
+
+/// A special change of a [staged copy](Shard::staged), which makes that copy the shard's records and deletes the old ones. It takes
+/// effect together with the other changes of its store, or not at all. Its commit is never written in the background.
+///
+/// A staged copy lasts only as long as the process that has written it.
+pub const SWITCH: Change = (Bytes::new(), Some(Bytes::new()));
 
 /// The disk writes of one round: first a record for the pod's log, then any changes to the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -139,16 +145,16 @@ impl From<Outcome> for Reply {
     }
 }
 
-/// Messages, grouped by the pod that gets them.
-pub type Frames = Vec<(PodId, Vec<Message>)>;
+/// For each pod, the *bundle* of messages that it gets. A link carries a bundle in order, in one frame or in several.
+pub type Bundles = Vec<(PodId, Vec<Message>)>;
 
 /// The effects of one round. The crate's documentation says in which sequence the loop carries them out.
 #[derive(Debug, Default)]
 pub struct Round {
-    pub early: Frames,
+    pub early: Bundles,
     pub commit: Option<Commit>,
-    /// The frames that may leave once `commit` is written. Only [`Node::flush`] returns any.
-    pub late: Frames,
+    /// The bundles that may leave once `commit` is written. Only [`Node::flush`] returns any.
+    pub late: Bundles,
     pub replies: Vec<(ClientId, Reply)>,
     /// Disk reads, which may run at any time on another thread.
     pub reads: Vec<DiskRead>,

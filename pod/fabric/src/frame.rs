@@ -190,10 +190,12 @@ mod tests {
         }
 
         #[test]
-        fn random_bytes_never_panic(bytes: Vec<u8>, behind_magic: bool) {
+        fn random_bytes_never_panic(bytes: Vec<u8>, behind_magic: bool, length in 0..100u8) {
             let mut bytes = bytes;
             if behind_magic {
-                bytes.splice(0..0, [b'k', b'F', 1, 0]);
+                // A short length, so that the checksum is often reached.
+                let length = u32::from(length).to_le_bytes();
+                bytes.splice(0..0, [&b"kF"[..], &FORMAT_VERSION.to_le_bytes(), &length].concat());
             }
             prop_assert!(!matches!(read(&bytes), Ok(Some(_))));
             let _ = decode::<Vec<(u64, String, Option<Bytes>)>>(&bytes);

@@ -34,7 +34,7 @@ const ALIVE: Duration = Duration::from_millis(300);
 const ALIVE_AT_REST: Duration = Duration::from_millis(1_200);
 const ALIVE_POLL: Duration = Duration::from_millis(10);
 
-/// The buffer space for one read. It is enough for the messages that a busy peer sends in one round of its event loop.
+/// The buffer space for one read. A larger frame takes several reads.
 const READ_BYTES: usize = 256 << 10;
 
 /// The peers' links to this pod.

@@ -292,15 +292,16 @@ impl Outgoing {
             if timeout(stall, until(&mut fault, |fault| !fault.cut_out)).await.is_err() {
                 return LinkError::Stalled(stall);
             }
-            match timeout(stall, stream.writable()).await {
-                Err(_) => return LinkError::Stalled(stall),
-                Ok(Err(error)) => return error.into(),
-                Ok(Ok(())) => {}
-            }
+            // A socket counts as writable only once a third of its buffer is free, which may take long on a thin link. So a link
+            // is stalled only if its socket then takes no byte at all.
+            let is_late = timeout(stall, stream.writable()).await.is_err();
             let mut wire = self.wire.lock();
             let mut rest = &wire.backlog[..due.min(wire.backlog.len())];
             let offered = rest.len();
-            if let Err(error) = write_some(stream, &mut rest) {
+            if is_late && offered > 0 {
+                let Ok(written) = rustix::io::write(stream, rest) else { return LinkError::Stalled(stall) };
+                rest = &rest[written..];
+            } else if let Err(error) = write_some(stream, &mut rest) {
                 return error;
             }
             let written = offered - rest.len();

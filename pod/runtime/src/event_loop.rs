@@ -131,8 +131,8 @@ struct EventLoop {
     event_log: EventLog,
     published_at: Option<Time>,
     rounds: u64,
-    /// Notified once this pod has handed over all shards that it leads.
-    leaving: Option<oneshot::Sender<()>>,
+    /// Told whether this pod has handed over all shards that it leads: as soon as it has, and at the latest at the given time.
+    leaving: Option<(Time, oneshot::Sender<bool>)>,
     busy: Duration,
     /// The peers that have exited after a disk failure, each with the time and the text of its report.
     failures: BTreeMap<PodId, (Instant, String)>,
@@ -174,9 +174,10 @@ impl EventLoop {
             self.follow_disks();
             let stepped = began.elapsed();
             self.carry_out(now, round);
-            if let Some(done) = self.leaving.take_if(|_| self.node.has_handed_over()) {
+            if let Some((_, done)) = self.leaving.take_if(|(by, _)| now >= *by || self.node.has_handed_over())
+            {
                 // An error means that the caller has stopped waiting.
-                let _ = done.send(());
+                let _ = done.send(self.node.has_handed_over());
             }
             self.stand_aside(now);
             if publishes {

@@ -43,7 +43,7 @@ pub enum Event {
     Fabric(kassa_fabric::Event<Message>),
     /// The pod will stop soon. It hands its leaderships to other pods, and keeps serving meanwhile.
     HandOver {
-        done: oneshot::Sender<()>,
+        done: oneshot::Sender<bool>,
     },
     Drain(bool),
     /// Records a cluster level on the pod's disk, so that older builds refuse to use the disk. The reply has the disk's id, and
@@ -259,13 +259,13 @@ impl Handle {
     }
 
     /// Begins an orderly stop: the pod reports that it is not ready, and hands over its leaderships while it keeps serving.
-    /// Resolves once the pod leads no shard that another pod could lead.
-    pub async fn hand_over(&self) {
+    /// Resolves once the pod leads no shard that another pod could lead, or with `false` once that has taken too long.
+    pub async fn hand_over(&self) -> bool {
         self.readiness.stop();
         let (done, handed_over) = oneshot::channel();
         // If either call fails, the loop has ended, and there is nothing to hand over.
         let _ = self.inbox.send(Event::HandOver { done });
-        let _ = handed_over.await;
+        handed_over.await.unwrap_or(true)
     }
 
     /// Whether the pod has begun an orderly stop.

@@ -14,7 +14,7 @@ use crossbeam_channel::{Receiver, Select, Sender, bounded};
 use kassa_contract::status::Cost;
 use kassa_node::counts::Histogram;
 use kassa_node::log::STORES;
-use kassa_node::{CLEAR, Commit};
+use kassa_node::{CLEAR, Commit, SWITCH};
 use kassa_storage::CommitError;
 use log::{Append, Appended, LogWriter, RecentSyncs};
 use std::collections::BTreeMap;
@@ -255,16 +255,31 @@ fn write_pending(tables: &Tables, disk: &SlowDisk) -> Written {
         hit_in(module, "before-checkpoint");
         let began = Instant::now();
         disk.delay();
-        let cleared = changes.iter().filter(|(_, change)| *change == CLEAR);
-        let cleared: Vec<u16> = cleared.map(|(shard, _)| number(*shard)).collect();
-        let changes = changes.iter().filter(|(_, change)| *change != CLEAR);
+        let store = tables.of(*module);
+        let with =
+            |special| changes.iter().filter(move |(_, change)| *change == special).map(|(shard, _)| *shard);
+        let cleared: Vec<u16> = with(CLEAR).map(number).collect();
+        let switched: Vec<u16> = with(SWITCH).map(|staged| number(staged.unstaged())).collect();
+        for of_shard in changes.chunk_by(|(one, _), (other, _)| one == other) {
+            if let [(shard, change), ..] = of_shard
+                && shard.is_staged()
+                && *change != CLEAR
+            {
+                store.stage(number(shard.unstaged()))?;
+            }
+        }
+        let changes = changes.iter().filter(|(_, (key, _))| !key.is_empty());
         let changes = changes.map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
-        tables.of(*module).commit(changes, true)?;
+        if switched.is_empty() {
+            store.commit(changes, true)?
+        } else {
+            store.commit_and_switch(changes, &switched)?
+        }
         // Delete the `cleared` shards only now, after the write above has recorded a newer log position in the store. Somebody
         // may later combine a copy of this store with an older log that still needs those shards. The newer position then lets
         // the starting pod detect the mismatch.
         if !cleared.is_empty() {
-            tables.of(*module).clear(&cleared)?;
+            store.clear(&cleared)?;
         }
         times.push((module.name(), began.elapsed()));
         hit_in(module, "after-checkpoint");
@@ -380,6 +395,34 @@ mod tests {
         let tables = open(directory.path()).tables;
         assert_eq!(tables.scan(USERS, &[], None, 9), [("new".into(), Bytes::new())]);
         assert!(tables.get(Shard::CLUSTER, b"other").is_some());
+    }
+
+    #[test]
+    fn a_staged_copy_replaces_its_shard_only_with_the_switch() {
+        for shard in [USERS, Shard::CLUSTER] {
+            let directory = tempfile::tempdir().unwrap();
+            let write = |first_position, commits: Vec<kassa_node::Tables>| {
+                let mut writer = Writer::start(open(directory.path()), SlowDisk::default()).unwrap();
+                for (position, tables) in (first_position..).zip(commits) {
+                    writer.persist(commit(position, tables, false)).unwrap();
+                }
+                writer.close();
+                let records = open(directory.path()).tables.scan(shard, &[], None, 9);
+                records.into_iter().map(|(key, _)| key).collect::<Vec<_>>()
+            };
+            let put = |shard, key| changes(shard, &[(key, Some(""))]);
+            assert_eq!(write(1, vec![put(shard, "old"), put(shard.staged(), "interrupted")]), ["old"]);
+            let (store, staged) = (kassa_node::store_of(shard.module), shard.staged());
+            let mut last = put(staged, "last");
+            last[0].1.push((staged, SWITCH));
+            let commits = vec![
+                put(staged, "abandoned"),
+                vec![(store, vec![(staged, CLEAR)])],
+                put(staged, "first"),
+                last,
+            ];
+            assert_eq!(write(3, commits), ["first", "last"]);
+        }
     }
 
     #[test]

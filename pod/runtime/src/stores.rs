@@ -227,10 +227,11 @@ fn changes_from<'a>(
     })
 }
 
-/// The shard's number within its store.
+/// The number of the shard, or of the staged copy, within its store.
 #[must_use]
 pub fn number(shard: Shard) -> u16 {
     match shard.module {
+        _ if shard.is_staged() => kassa_storage::staged(number(shard.unstaged())),
         Module::Order | Module::Stock | Module::Payment => shard.no.0,
         Module::Cluster => CLUSTER_SHARD_NO,
     }
@@ -272,6 +273,10 @@ impl Disk for Tables {
         let upto = stored.last().filter(|_| has_more).map(|(key, _)| key.clone());
         changes.retain(|(key, _)| upto.as_ref().is_none_or(|upto| key <= upto));
         (overlay(stored, changes.into_iter()), upto)
+    }
+
+    fn spare_bytes(&self, shard: Shard) -> u64 {
+        self.of(shard.module).spare_bytes()
     }
 }
 

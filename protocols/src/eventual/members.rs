@@ -1,6 +1,5 @@
 //! Membership of the replicated sets: voting members, learners, and how far a majority has acknowledged the journal.
 
-use super::types::Sets;
 use super::{Peer, Replica};
 use crate::collect::CollectTree;
 use crate::ids::{Member, PodId};
@@ -16,7 +15,6 @@ impl Replica {
         members: &Members,
         learners: &[PodId],
         is_up: impl Fn(PodId) -> bool,
-        sets: &mut dyn Sets,
     ) {
         if *members != self.members {
             self.members = *members;
@@ -29,7 +27,7 @@ impl Replica {
             if !self.peers.contains_key(&pod) {
                 self.peers.insert(pod, self.stranger(now, pod));
                 if is_up(pod) {
-                    self.link(now, pod, true, sets);
+                    self.link(now, pod, true);
                 }
             }
         }

@@ -167,6 +167,8 @@ enum Owner {
 #[derive(Debug, Default)]
 struct Peer {
     up: bool,
+    /// How long the peer takes to answer. Zero for a near peer, whose answers the configured intervals allow for.
+    round_trip: Span,
     /// This replica has all of the peer's edits up to this sequence number.
     received: u64,
     /// How far the peer has acknowledged this replica's journal, and how far the journal was sent on the current link.
@@ -179,6 +181,10 @@ struct Peer {
     asked_at: Option<Time>,
     /// The start of the resend timer: the peer's last new acknowledgement, or the first send after an idle period.
     progress_at: Time,
+    /// How often the unacknowledged edits were sent again since the peer's last progress.
+    resends: u8,
+    /// Whether the peer's next edits wait for room on the link.
+    awaits_batch: bool,
     comparison: Option<Comparison>,
     compare_at: Time,
     /// Whether this replica, on its way to becoming owner, has merged the peer's sets. The sets count only if the peer
@@ -292,7 +298,7 @@ impl Replica {
             Message::Update { seq, prev, sets: contents } => {
                 self.on_update(from, seq, prev, contents, sets);
             }
-            Message::Ack { seq, under, has } => self.on_ack(now, from, (seq, under, has), sets),
+            Message::Ack { seq, under, has } => self.on_ack(now, from, (seq, under, has)),
             Message::Behind { seq } => self.on_behind(now, from, seq),
             Message::Compare(compare) => self.on_compare(from, compare, sets),
             Message::Compared(compared) => self.on_compared(now, from, compared, sets),
@@ -310,10 +316,10 @@ impl Replica {
     }
 
     /// Runs the timers: resends unacknowledged edits, and starts or retries comparisons.
-    pub fn tick(&mut self, now: Time, sets: &mut dyn Sets) {
+    pub fn tick(&mut self, now: Time) {
         let pods: Vec<PodId> = self.due(now).collect();
         for pod in pods {
-            self.resend(now, pod, sets);
+            self.resend(now, pod);
             self.tick_comparison(now, pod);
         }
     }
@@ -330,8 +336,17 @@ impl Replica {
             return None;
         }
         let compare = peer.comparison.as_ref().map_or(peer.compare_at, |c| c.again_at);
-        let resend = (peer.acked < self.seq).then_some(peer.progress_at + self.config.timing.resend);
-        Some(resend.map_or(compare, |resend| resend.min(compare)))
+        Some(self.resend_at(peer).map_or(compare, |resend| resend.min(compare)))
+    }
+
+    /// Tells this replica how long each peer takes to answer. It then waits that much longer for the peer.
+    pub fn set_round_trips(&mut self, round_trip: impl Fn(PodId) -> Span) {
+        self.peers.iter_mut().for_each(|(&pod, peer)| peer.round_trip = round_trip(pod));
+    }
+
+    /// Limits the size of the next answers with sets, so that they suit the link to the peer that asks.
+    pub const fn limit_answers(&mut self, bytes_max: usize) {
+        self.config.answer_bytes_max = bytes_max;
     }
 
     fn due(&self, now: Time) -> impl Iterator<Item = PodId> {
@@ -340,14 +355,15 @@ impl Replica {
     }
 
     /// The outgoing link to `peer` came up or went down; what was queued on one that went down is lost.
-    pub fn link(&mut self, now: Time, peer: PodId, up: bool, sets: &mut dyn Sets) {
+    pub fn link(&mut self, now: Time, peer: PodId, up: bool) {
         let Some(state) = self.peers.get_mut(&peer) else { return };
         state.up = up;
         state.comparison = None;
+        state.resends = 0;
         if up {
             self.acknowledge(peer);
             self.rewind(now, peer);
-            self.stream(peer, sets);
+            self.stream(peer);
             self.collect_from(now, peer);
             if self.owning().is_some() {
                 self.out.send.push((peer, Message::Owning { asks: false }));

@@ -1,9 +1,9 @@
 //! The write path: streams journal entries to peers, collects acknowledgements, and reports edits as durable.
 
 use super::types::{Event, Item, Message, Record, Sets};
-use super::{Owner, Replica, START_SHIFT};
+use super::{Owner, Peer, Replica, START_SHIFT};
 use crate::ids::{Ballot, PodId};
-use crate::time::Time;
+use crate::time::{Span, Time};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
@@ -12,10 +12,10 @@ pub const EDITS_PENDING_MAX: usize = 8_192;
 /// The flow-control window: sending to a peer pauses at this many unacknowledged journal entries.
 pub const WINDOW_ENTRIES: usize = 1_024;
 
-/// Limits on the entries and bytes in one message to a lagging peer, well below a frame's capacity. The last entity may
-/// exceed the byte limit.
+/// The most journal entries in one message to a lagging peer.
 const RUN_ENTRIES_MAX: usize = 256;
-const RUN_BYTES_MAX: usize = 256 * 1_024;
+/// The wait before a resend doubles with each one that brings no progress, up to this many times.
+const RESEND_DOUBLINGS_MAX: u8 = 2;
 
 /// An edit that is not answered yet.
 #[derive(Debug)]
@@ -45,8 +45,8 @@ impl Replica {
         debug_assert!(self.pending.back().is_none_or(|last| last.seq < seq), "pending edits are in order");
         self.pending.push_back(Pending { seq, ballot });
         for (&pod, peer) in &mut self.peers {
-            if !peer.up || peer.sent != prev || self.journal.between(peer.acked, peer.sent) >= WINDOW_ENTRIES
-            {
+            let is_next = peer.up && peer.sent == prev && !peer.awaits_batch;
+            if !is_next || self.journal.between(peer.acked, peer.sent) >= WINDOW_ENTRIES {
                 continue;
             }
             if peer.acked == peer.sent {
@@ -116,13 +116,7 @@ impl Replica {
     ///
     /// If the peer has promised a ballot above that of a pending edit, a new owner may have read the peer's sets before
     /// the edit arrived. Such an edit is fenced before the acknowledgement can count towards its majority.
-    pub(super) fn on_ack(
-        &mut self,
-        now: Time,
-        from: PodId,
-        (seq, under, has): (u64, Ballot, Ballot),
-        sets: &mut dyn Sets,
-    ) {
+    pub(super) fn on_ack(&mut self, now: Time, from: PodId, (seq, under, has): (u64, Ballot, Ballot)) {
         let newest = self.seq;
         let Some(peer) = self.peers.get_mut(&from) else { return };
         peer.under = peer.under.max(under);
@@ -133,6 +127,7 @@ impl Replica {
             peer.acked = seq;
             peer.sent = peer.sent.max(seq);
             peer.progress_at = now;
+            peer.resends = 0;
         }
         let fenced = |edit: &Pending| edit.seq <= seq && edit.ballot.is_some_and(|ballot| ballot < under);
         if self.pending.iter().take_while(|edit| edit.seq <= seq).any(fenced) {
@@ -146,7 +141,7 @@ impl Replica {
         // Trimming is safe even if a new peer joins later: that peer is told to compare digests instead.
         let everywhere = self.peers.values().map(|peer| peer.acked).min().unwrap_or(newest);
         self.journal.trim(everywhere);
-        self.stream(from, sets);
+        self.stream(from);
         self.settle();
     }
 
@@ -203,51 +198,74 @@ impl Replica {
         }
     }
 
-    pub(super) fn resend(&mut self, now: Time, pod: PodId, sets: &mut dyn Sets) {
-        let Some(peer) = self.peers.get(&pod) else { return };
-        if now < peer.progress_at + self.config.timing.resend || peer.acked >= self.seq {
-            return;
-        }
-        self.rewind(now, pod);
-        self.stream(pod, sets);
+    /// When the unacknowledged edits are sent again. `None` if there are none, or if they have yet to leave.
+    pub(super) fn resend_at(&self, peer: &Peer) -> Option<Time> {
+        let wait = Span((self.config.timing.resend.0 + 2 * peer.round_trip.0) << peer.resends);
+        (peer.acked < self.seq && !peer.awaits_batch).then_some(peer.progress_at + wait)
     }
 
-    /// Sends a lagging peer one batch of journal entries, if the window allows. The next batch follows an
-    /// acknowledgement, because all shards share a link that has just come up. A batch is one message, so it cannot
-    /// arrive in part.
-    pub(super) fn stream(&mut self, pod: PodId, sets: &mut dyn Sets) {
-        let newest = self.seq;
-        let Some(peer) = self.peers.get_mut(&pod) else { return };
-        if !peer.up {
+    pub(super) fn resend(&mut self, now: Time, pod: PodId) {
+        if self.peers.get(&pod).and_then(|peer| self.resend_at(peer)).is_none_or(|at| now < at) {
             return;
         }
+        self.peers.entry(pod).and_modify(|peer| peer.resends = RESEND_DOUBLINGS_MAX.min(peer.resends + 1));
+        self.rewind(now, pod);
+        self.stream(pod);
+    }
+
+    /// Makes one batch of journal entries due for a lagging peer, if the window allows. The next batch follows an
+    /// acknowledgement.
+    pub(super) fn stream(&mut self, pod: PodId) {
+        let Some(peer) = self.peers.get_mut(&pod).filter(|peer| peer.up) else { return };
         debug_assert!(peer.acked <= peer.sent, "sending resumes after the acknowledged edits");
         if peer.sent < self.journal.floor() {
             // The peer needs entries that the journal has dropped, so tell it to catch up by comparing digests. `sent`
             // does not advance, so `Behind` is repeated after the next timeout or acknowledgement.
             self.out.send.push((pod, Message::Behind { seq: self.journal.floor() }));
+        } else if peer.sent < self.seq && self.journal.between(peer.acked, peer.sent) < WINDOW_ENTRIES {
+            peer.awaits_batch = true;
+        }
+    }
+
+    /// The peers that wait for a batch of edits. The caller sends each with [`Self::send_batch`], once the link has room.
+    pub fn unsent(&self) -> impl Iterator<Item = PodId> {
+        self.peers.iter().filter(|(_, peer)| peer.up && peer.awaits_batch).map(|(&pod, _)| pod)
+    }
+
+    /// Holds new edits back from the peers whose links are full. They get those edits with their next batch.
+    pub fn hold_back(&mut self, is_full: impl Fn(PodId) -> bool) {
+        self.peers.iter_mut().for_each(|(&pod, peer)| peer.awaits_batch |= is_full(pod));
+    }
+
+    /// Sends a peer its next journal entries, until they reach `bytes_max`. A batch is one message, so it cannot arrive in
+    /// part.
+    pub fn send_batch(&mut self, now: Time, pod: PodId, bytes_max: usize, sets: &mut dyn Sets) {
+        let Some(peer) = self.peers.get_mut(&pod) else { return };
+        peer.awaits_batch = false;
+        if !(self.journal.floor()..self.seq).contains(&peer.sent) {
             return;
         }
-        if peer.sent < newest && self.journal.between(peer.acked, peer.sent) < WINDOW_ENTRIES {
-            let prev = peer.sent;
-            let mut run: BTreeMap<Bytes, Vec<Item>> = BTreeMap::new();
-            let mut bytes = 0;
-            for (seq, entity) in self.journal.after(prev).take(RUN_ENTRIES_MAX) {
-                if bytes >= RUN_BYTES_MAX {
-                    break;
-                }
-                peer.sent = *seq;
-                run.entry(entity.clone()).or_insert_with(|| {
-                    let items = sets.items(entity);
-                    bytes += items.iter().map(|item| item.body.len() + size_of::<Item>()).sum::<usize>();
-                    items
-                });
-            }
-            assert!(peer.sent > prev, "what is not trimmed is in the journal");
-            let update = Message::Update { seq: peer.sent, prev, sets: run.into_iter().collect() };
-            // Use the same queue as new edits. If an edit overtook this update, the peer would see a gap, and stall
-            // until the next resend.
-            self.early().push((pod, update));
+        let prev = peer.sent;
+        if peer.acked == prev {
+            peer.progress_at = now;
         }
+        let mut run: BTreeMap<Bytes, Vec<Item>> = BTreeMap::new();
+        let mut bytes = 0;
+        for (seq, entity) in self.journal.after(prev).take(RUN_ENTRIES_MAX) {
+            if bytes >= bytes_max {
+                break;
+            }
+            peer.sent = *seq;
+            run.entry(entity.clone()).or_insert_with(|| {
+                let items = sets.items(entity);
+                bytes += items.iter().map(|item| item.body.len() + size_of::<Item>()).sum::<usize>();
+                items
+            });
+        }
+        assert!(peer.sent > prev, "what is not trimmed is in the journal");
+        let update = Message::Update { seq: peer.sent, prev, sets: run.into_iter().collect() };
+        // Use the same queue as new edits. If an edit overtook this update, the peer would see a gap, and stall
+        // until the next resend.
+        self.early().push((pod, update));
     }
 }

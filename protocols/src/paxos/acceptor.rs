@@ -5,6 +5,10 @@ use super::{MESSAGE_BYTES_MAX, Replica};
 use crate::ids::{Ballot, PodId};
 use crate::time::Time;
 
+/// A replica answers a new leader's buffered entries whenever they reach this size, which a thin link carries within a
+/// heartbeat interval.
+const ACKNOWLEDGED_BYTES: usize = 4 << 10;
+
 /// What an `Accept` proposes.
 pub(super) struct Proposal {
     pub lead: u64,
@@ -30,13 +34,14 @@ impl Arriving {
         self.first + self.entries.len() as u64
     }
 
-    /// Whether to acknowledge now, so that the leader sends the next part of a long log. If so, resets the byte count.
-    fn is_to_tell(&mut self) -> bool {
-        let tells = self.bytes >= MESSAGE_BYTES_MAX / 2;
-        if tells {
+    /// Whether to acknowledge now, so that the leader hears from this replica while it sends a long log. If so, resets the
+    /// byte count.
+    fn take_acknowledgement(&mut self) -> bool {
+        let is_due = self.bytes >= ACKNOWLEDGED_BYTES;
+        if is_due {
             self.bytes = 0;
         }
-        tells
+        is_due
     }
 }
 
@@ -77,8 +82,8 @@ impl Replica {
             self.promise(ballot);
             self.leader = None;
         }
-        // Restart the election timer, so that the candidate has time to finish.
-        self.heard(now);
+        // Restart the election timer, so that the candidate has time to finish. Its first entry takes a round trip.
+        self.heard(now + self.round_trip(from));
         let applied = self.log.applied();
         // Chosen entries are left out. A candidate that lacks any fetches them before it leads.
         let first = index.max(applied + 1);
@@ -139,12 +144,12 @@ impl Replica {
             self.missing_at = now;
         } else if now >= self.missing_at {
             // Links are FIFO, so a gap means that earlier entries were lost when a link went down.
-            self.missing_at = now + self.config.timing.retry;
+            self.missing_at = now + self.retry_after(from);
             self.catch_up_at = self.missing_at;
             self.out.send.push((from, Message::Missing { ballot, accepted: self.accepted_in(ballot) }));
         }
         self.learn(now, from, ballot, committed);
-        if taken && self.arriving.as_mut().is_none_or(Arriving::is_to_tell) {
+        if taken && self.arriving.as_mut().is_none_or(Arriving::take_acknowledgement) {
             self.acknowledge(from, ballot);
         }
     }

@@ -122,10 +122,8 @@ impl Replica {
         let led_or_stood = matches!(self.role, Role::Leader(_) | Role::Candidate(_));
         self.role = Role::Follower;
         // Stop tracking peers that are catching up: they will ask the next leader.
-        for peer in &mut self.peers {
-            peer.wants_from = None;
-            peer.sent_max = None;
-        }
+        self.release_retained();
+        self.peers.iter_mut().for_each(|peer| peer.sent_max = None);
         if led_or_stood {
             self.stand_at = now + self.election_timeout(now) + self.stagger();
             self.out.events.push(Event::Deposed);
@@ -142,12 +140,14 @@ impl Replica {
         self.leader = None;
         self.stand_at = now + self.config.timing.heartbeat + self.stagger();
         self.reached = None;
-        self.role = Role::PreVote { granted: vec![self.config.me.pod] };
+        let first_poll =
+            if let Role::PreVote { first_poll, .. } = self.role { first_poll } else { self.polls + 1 };
+        self.role = Role::PreVote { first_poll, granted: vec![self.config.me.pod] };
         self.poll();
         self.count_grants(now);
     }
 
-    /// Sends `PreVote` to all other voters. Answers to earlier polls are ignored from now on.
+    /// Sends `PreVote` to all other voters.
     pub(super) fn poll(&mut self) {
         self.polls += 1;
         let message =
@@ -180,16 +180,26 @@ impl Replica {
         self.out.send_early.push((from, Message::PreVoted(answer)));
     }
 
-    /// Counts an answer to the latest poll. Earlier answers do not count, since their senders may have found a leader
+    /// Whether an answer of `from` to this poll is as fresh as that peer's answers can be. A poll is repeated after each
+    /// heartbeat interval, so a distant peer has always been asked again by the time that its answer arrives.
+    fn is_recent(&self, from: PodId, poll: u64) -> bool {
+        let polls_under_way = 2 * self.round_trip(from).0 / self.config.timing.heartbeat.0;
+        poll <= self.polls && self.polls - poll <= polls_under_way
+    }
+
+    /// Counts an answer to a recent poll. Earlier answers do not count, since their senders may have found a leader
     /// again.
     pub(super) fn on_pre_voted(&mut self, now: Time, from: PodId, answer: PreVoted) {
         let PreVoted { ballot, poll, granted, applied, leader } = answer;
         self.see(ballot);
-        if poll != self.polls {
+        if !self.is_recent(from, poll) {
             return;
         }
         self.count_reached(from);
-        let Role::PreVote { granted: by } = &mut self.role else { return };
+        let Role::PreVote { first_poll, granted: by } = &mut self.role else { return };
+        if poll < *first_poll {
+            return;
+        }
         if granted && !by.contains(&from) {
             by.push(from);
         }
@@ -205,7 +215,7 @@ impl Replica {
     }
 
     fn count_grants(&mut self, now: Time) {
-        if let Role::PreVote { granted } = &self.role
+        if let Role::PreVote { granted, .. } = &self.role
             && self.log.members().is_quorum(|member| granted.contains(&member.pod))
         {
             self.stand(now);
@@ -244,9 +254,11 @@ impl Replica {
 
     /// Sends Prepare to the voters (or the one given) that have not answered in full.
     pub(super) fn prepare(&mut self, now: Time, only: Option<PodId>) {
+        let retry =
+            self.log.members().iter().map(|member| self.retry_after(member.pod)).max().unwrap_or_default();
         let Role::Candidate(candidate) = &mut self.role else { return };
         if only.is_none() {
-            candidate.resend_at = now + self.config.timing.retry;
+            candidate.resend_at = now + retry;
         }
         for part in &candidate.parts {
             let wanted = only.is_none_or(|only| only == part.voter);

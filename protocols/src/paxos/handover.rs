@@ -11,8 +11,9 @@ use super::{PROPOSALS_IN_FLIGHT_MAX, Peer, Replica, Role};
 use crate::ids::{Ballot, PodId};
 use crate::members::Presence;
 use crate::time::{Span, Time};
+use std::collections::VecDeque;
 
-/// A peer counts as up to date if it lags by at most this many entries.
+/// A peer counts as up to date if it lags by at most this many entries, beside those of its last round trip.
 const LAG_MAX: u64 = PROPOSALS_IN_FLIGHT_MAX / 2;
 
 /// The state of a leadership transfer.
@@ -33,11 +34,36 @@ impl Handover {
     }
 }
 
+/// Where a leader's log has ended at its recent heartbeats. Empty while all peers are near.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct Growth(VecDeque<(Time, u64)>);
+
+impl Growth {
+    /// Notes that the log ends at `last`, and forgets what no round trip up to the `longest` reaches back to.
+    fn note(&mut self, now: Time, last: u64, longest: Span) {
+        if longest == Span(0) {
+            return self.0.clear();
+        }
+        self.0.push_back((now, last));
+        while self.0.get(1).is_some_and(|(at, _)| now.since(*at) >= longest) {
+            self.0.pop_front();
+        }
+    }
+
+    /// How many entries a peer cannot have acknowledged yet, if the log now ends at `last`.
+    fn in_transit(&self, now: Time, last: u64, round_trip: Span) -> u64 {
+        let before = self.0.iter().rfind(|(at, _)| now.since(*at) >= round_trip);
+        before.filter(|_| round_trip > Span(0)).map_or(0, |(_, then)| last - then)
+    }
+}
+
 impl Replica {
     /// Advances the leadership transfer. The leader calls this at every heartbeat.
     pub(super) fn hand_over(&mut self, now: Time) {
         let timing = self.config.timing;
-        let Role::Leader(leader) = &self.role else { return };
+        let longest = self.peers.iter().map(|peer| peer.round_trip).max().unwrap_or_default();
+        let Role::Leader(leader) = &mut self.role else { return };
+        leader.growth.note(now, leader.last, longest);
         if let Handover::UnderWay { to, since } = leader.handover {
             let has_all = self.peers.iter().any(|peer| peer.id == to && peer.acked == leader.last);
             if leader.last == self.committed && has_all {
@@ -45,8 +71,8 @@ impl Replica {
                 self.out.send.push((to, handover));
                 self.step_down(now);
                 self.leader = None;
-                self.heard(now);
-            } else if now.since(since) >= self.acknowledgement_timeout() {
+                self.heard(now + self.round_trip(to));
+            } else if now.since(since) >= self.acknowledgement_timeout(to) {
                 self.keep_leadership();
             }
             return;
@@ -82,11 +108,12 @@ impl Replica {
     pub fn keeps_up(&self, now: Time, pod: PodId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         let keeps_up = |peer: &Peer| {
+            let lag_max = LAG_MAX + leader.growth.in_transit(now, leader.last, peer.round_trip);
             peer.up
                 && peer.has_said
-                && self.silence(now, peer) < Span(2 * self.config.timing.heartbeat.0)
-                && peer.acked + LAG_MAX >= leader.last
-                && peer.applied + self.config.timing.untold_max + LAG_MAX >= self.committed
+                && self.silence(now, peer) < Span(2 * self.config.timing.heartbeat.0 + peer.round_trip.0)
+                && peer.acked + lag_max >= leader.last
+                && peer.applied + self.config.timing.untold_max + lag_max >= self.committed
         };
         leader.serving && self.peers.iter().any(|peer| peer.id == pod && keeps_up(peer))
     }
@@ -101,7 +128,7 @@ impl Replica {
     /// Whether `pod` is up to date, lagging or unreachable, as this leader sees it.
     #[must_use]
     pub fn presence(&self, now: Time, pod: PodId) -> Presence {
-        let timeout = self.acknowledgement_timeout();
+        let timeout = self.acknowledgement_timeout(pod);
         let is_silent = |peer: &Peer| peer.id == pod && self.silence(now, peer) >= timeout;
         if self.keeps_up(now, pod) {
             Presence::KeepsUp
@@ -112,9 +139,10 @@ impl Replica {
         }
     }
 
-    /// How long a working peer may take to acknowledge an entry.
-    fn acknowledgement_timeout(&self) -> Span {
-        self.config.timing.election_timeout.max(self.election_timeout.wait_min)
+    /// How long `pod` may take to acknowledge an entry, if it works.
+    fn acknowledgement_timeout(&self, pod: PodId) -> Span {
+        Span(self.config.timing.election_timeout.0 + self.round_trip(pod).0)
+            .max(self.election_timeout.wait_min)
     }
 
     fn keep_leadership(&mut self) {

@@ -1,29 +1,16 @@
-//! The leader: pipelined phase 2 with a cursor for each peer, heartbeats, and the commit rule.
+//! The leader: pipelined phase 2, heartbeats, and the commit rule. `stream` sends the entries to the peers.
 //!
 //! Replicas accept entries without gaps, so acknowledgements are cumulative. The commit index is the highest index that
 //! a write quorum has acknowledged.
 
-use super::handover::Handover;
+use super::handover::{Growth, Handover};
 use super::message::{Body, Entry, Event, Message, Record};
 use super::reads::Reads;
-use super::{MESSAGE_BYTES_MAX, PROPOSALS_IN_FLIGHT_MAX, Peer, Replica, Role};
+use super::{PROPOSALS_IN_FLIGHT_MAX, Replica, Role};
 use crate::ids::{Ballot, PodId};
 use crate::members::Members;
 use crate::time::{ShardClock, Span, Time};
 use bytes::Bytes;
-
-/// The most unacknowledged entries sent to one peer. This bounds the queue for a peer that hangs.
-const PEER_IN_FLIGHT_MAX: u64 = 128;
-/// A peer gets the new commit index at the latest after `history_bytes_max / UNTOLD_PART` bytes of entries. Replicas
-/// keep twice as much after a checkpoint, so the peer can still fetch those entries if the leader dies.
-const UNTOLD_PART: usize = 8;
-/// The leader throttles the catch-up of a member that is far behind. In each heartbeat interval, the member may receive
-/// `CATCH_UP_TIMES` entries for each newly chosen one, and at least `CATCH_UP_MIN`.
-const CATCH_UP_TIMES: u64 = 3;
-const CATCH_UP_MIN: u64 = 16;
-/// A throttled member may always receive `1 / CATCH_UP_PART` of its backlog per heartbeat, so that a large backlog also
-/// drains under light load.
-const CATCH_UP_PART: u64 = 100;
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Leader {
@@ -43,13 +30,7 @@ pub(super) struct Leader {
     pub paced_from: u64,
     pub reads: Reads,
     pub handover: Handover,
-}
-
-impl Peer {
-    /// Whether this peer is so far behind that the leader throttles its catch-up.
-    pub fn is_paced(&self, committed: u64) -> bool {
-        self.sent_max.is_some() && self.sent + PEER_IN_FLIGHT_MAX < committed
-    }
+    pub growth: Growth,
 }
 
 impl Replica {
@@ -75,6 +56,7 @@ impl Replica {
             paced_from: applied,
             reads: Reads::default(),
             handover: Handover::default(),
+            growth: Growth::default(),
         });
         self.leader = Some(self.config.me.pod);
         self.committed = applied;
@@ -84,6 +66,7 @@ impl Replica {
             peer.sent = applied;
             peer.told = applied;
             peer.read = 0;
+            peer.resends = 0;
             peer.heard_at = now;
             peer.has_said = false;
             peer.is_quiet = false;
@@ -95,7 +78,7 @@ impl Replica {
         entries.push(Entry { time: stamp, body: Body::Lead(ballot) });
         self.adopt(ballot, entries);
         self.follow_members(now);
-        self.send_proposals(now);
+        self.vote_for_own_log();
     }
 
     /// Whether this replica leads, its `Lead` is applied, not too much is in flight, and no handover is under way.
@@ -130,7 +113,7 @@ impl Replica {
         true
     }
 
-    /// Appends an entry to the leader's log, proposes it to the peers, and returns its index.
+    /// Appends an entry to the leader's log, and returns its index.
     fn append_own(&mut self, now: Time, body: Body) -> u64 {
         self.stir(now);
         let ballot = self.promised;
@@ -150,71 +133,19 @@ impl Replica {
         if changes_members {
             self.follow_members(now);
         }
-        self.send_proposals(now);
+        self.vote_for_own_log();
         index
     }
 
-    /// Sends new entries to the peers in parallel with the local fsync. The leader's own vote follows that fsync.
+    /// Casts the leader's own vote, which follows the local fsync. The peers may get the entries during that fsync.
     ///
     /// A crash may lose an entry here that the peers already have. That is safe, because a restarted replica never
     /// proposes in its old ballot, and so cannot give that index another entry in the same ballot.
-    fn send_proposals(&mut self, now: Time) {
+    fn vote_for_own_log(&mut self) {
         let Role::Leader(leader) = &self.role else { return };
         let ballot = self.promised;
         let vote = Message::Accepted { ballot, accepted: leader.last, applied: self.log.applied() };
         self.out.send.push((self.config.me.pod, vote));
-        for i in 0..self.peers.len() {
-            self.pump(now, i);
-        }
-    }
-
-    /// Sends peer `i` its next entries, as far as the flow-control window allows.
-    pub(super) fn pump(&mut self, now: Time, i: usize) {
-        let Role::Leader(leader) = &self.role else { return };
-        let peer: &mut Peer = &mut self.peers[i];
-        debug_assert!(peer.acked <= peer.sent, "sending resumes after the acknowledged entries");
-        if !peer.up {
-            return;
-        }
-        let mut bytes = 0;
-        // Entries up to this leader's first own entry (`lead_at`) are exempt from `PEER_IN_FLIGHT_MAX`, because the
-        // peer accepts none of them until it has them all.
-        while bytes < MESSAGE_BYTES_MAX
-            && (peer.sent < leader.lead_at
-                || peer.sent < leader.last && peer.sent - peer.acked < PEER_IN_FLIGHT_MAX)
-        {
-            let index = peer.sent + 1;
-            if peer.is_paced(self.committed) && peer.sent_max < Some(index) {
-                return;
-            }
-            // The entry is no longer in memory. The peer will ask to catch up, and get a snapshot.
-            let Some(entry) = self.log.get(index) else { return };
-            bytes += entry.weight_bytes();
-            if peer.sent == peer.acked || index <= leader.lead_at {
-                peer.progress_at = now;
-            }
-            peer.sent = index;
-            peer.sent_at = now;
-            // Do not let the peer's commit index lag too far. If this leader dies, the peer must fetch the entries
-            // after that index from another replica's bounded history.
-            peer.untold_bytes += entry.weight_bytes();
-            if peer.told + self.config.timing.untold_max <= self.committed
-                || peer.untold_bytes > self.config.history_bytes_max / UNTOLD_PART
-            {
-                peer.told = self.committed;
-                peer.untold_bytes = 0;
-            }
-            self.out.send_early.push((
-                peer.id,
-                Message::Accept {
-                    ballot: self.promised,
-                    lead: leader.lead_at,
-                    index,
-                    committed: peer.told,
-                    entry,
-                },
-            ));
-        }
     }
 
     /// Counts a vote for the log up to `accepted`. Votes are cumulative, so a lost, repeated or late one does no harm.
@@ -240,37 +171,6 @@ impl Replica {
             self.peer_holds(now, i, accepted, applied);
         }
         self.commit(now);
-    }
-
-    /// Records the progress that peer `i` has reported, and sends it more entries.
-    pub(super) fn peer_holds(&mut self, now: Time, i: usize, accepted: u64, applied: u64) {
-        let peer = &mut self.peers[i];
-        let id = peer.id;
-        peer.applied = peer.applied.max(applied);
-        peer.has_said = true;
-        peer.is_quiet = false;
-        if accepted > peer.acked {
-            peer.acked = accepted;
-            peer.sent = peer.sent.max(accepted);
-            peer.progress_at = now;
-        }
-        self.pump(now, i);
-        self.peer_applied(id, applied);
-    }
-
-    /// Handles a peer's report of a gap, by resending the entries after `accepted`.
-    pub(super) fn on_missing(&mut self, now: Time, from: PodId, ballot: Ballot, accepted: u64) {
-        let Role::Leader(leader) = &self.role else { return };
-        if ballot != self.promised {
-            return;
-        }
-        let Some(i) = self.peers.iter().position(|peer| peer.id == from) else { return };
-        let peer = &mut self.peers[i];
-        peer.heard_at = now;
-        // `acked` may decrease here, because a new leader starts by assuming that each peer has the chosen prefix.
-        peer.acked = accepted.min(leader.last);
-        peer.sent = peer.acked;
-        self.pump(now, i);
     }
 
     /// Advances the commit index, and applies the newly chosen entries.
@@ -332,11 +232,7 @@ impl Replica {
         if now < leader.heartbeat_at {
             return;
         }
-        let timing = self.config.timing;
         leader.heartbeat_at = next_heartbeat_at;
-        // Busy followers normally get the commit index late, in batches. Up to `told_min` they get it at once: that is
-        // this leader's first own entry, or its last entry during a handover.
-        let told_min = if leader.handover.is_under_way() { leader.last } else { leader.lead_at };
         let timeout = self.election_timeout(now);
         let is_heard = |member| self.of_voter(member, true, |peer| now.since(peer.heard_at) < timeout);
         if !self.log.members().is_quorum(is_heard) {
@@ -348,31 +244,34 @@ impl Replica {
             return;
         }
         self.pace_catch_up();
+        self.send_heartbeats(now, heartbeat_after);
+        self.hand_over(now);
+        self.go_quiet(now);
+    }
+
+    /// Sends a heartbeat to each peer that has got nothing for `heartbeat_after`, or should learn the commit index.
+    fn send_heartbeats(&mut self, now: Time, heartbeat_after: Span) {
+        let Role::Leader(leader) = &self.role else { return };
+        let timing = self.config.timing;
+        // Busy followers normally get the commit index late, in batches. Up to `told_min` they get it at once: that is
+        // this leader's first own entry, or its last entry during a handover.
+        let told_min = if leader.handover.is_under_way() { leader.last } else { leader.lead_at };
         let ballot = self.promised;
         let committed = self.committed;
-        let is_idle = self.is_idle(now);
-        let heartbeat = if is_idle {
+        let heartbeat = if self.is_idle(now) {
             Message::Quiet { ballot, committed }
         } else {
             Message::Heartbeat { ballot, committed }
         };
-        for i in 0..self.peers.len() {
-            let peer = &mut self.peers[i];
-            if peer.sent > peer.acked && now.since(peer.progress_at) >= timing.retry {
-                peer.sent = peer.acked;
-            }
-            self.pump(now, i);
-            let peer = &mut self.peers[i];
+        for peer in &mut self.peers {
             let is_busy = now.since(peer.sent_at) < Span(timing.heartbeat.0 / 4);
-            let may_wait = is_busy && peer.told >= told_min && self.committed < peer.told + timing.untold_max;
-            if peer.told < self.committed && !may_wait || now.since(peer.sent_at) >= heartbeat_after {
-                peer.told = self.committed;
+            let may_wait = is_busy && peer.told >= told_min && committed < peer.told + timing.untold_max;
+            if peer.told < committed && !may_wait || now.since(peer.sent_at) >= heartbeat_after {
+                peer.told = committed;
                 peer.sent_at = now;
                 self.out.send_early.push((peer.id, heartbeat.clone()));
             }
         }
-        self.hand_over(now);
-        self.go_quiet(now);
     }
 
     /// When the next heartbeats are due, and how long after its last message a peer needs one.
@@ -389,26 +288,8 @@ impl Replica {
         }
     }
 
-    /// Sets how many entries lagging members may receive until the next heartbeat. There is no limit if nothing was
-    /// chosen since the last heartbeat: the shard is then idle, or is waiting for that member.
-    fn pace_catch_up(&mut self) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        if !self.config.timing.paces_catch_up {
-            return;
-        }
-        let chosen = self.committed - std::mem::replace(&mut leader.paced_from, self.committed);
-        for peer in &mut self.peers {
-            let part = self.committed.saturating_sub(peer.sent) / CATCH_UP_PART;
-            let allowed = (CATCH_UP_TIMES * chosen).max(CATCH_UP_MIN).max(part);
-            // Do not throttle a member before it has the `Lead` entry, because it can apply nothing until then.
-            let may_wait = peer.voter && peer.acked >= leader.lead_at && chosen > 0;
-            peer.sent_max = may_wait.then_some(peer.sent + allowed);
-        }
-    }
-
-    /// Called when the link to peer `i` comes up. Resends the heartbeat, the pending read round and unacknowledged
-    /// entries.
-    pub(super) fn greet(&mut self, now: Time, i: usize) {
+    /// Called when the link to peer `i` comes up. Resends the heartbeat and the pending read round.
+    pub(super) fn greet(&mut self, i: usize) {
         let Role::Leader(leader) = &self.role else { return };
         let ballot = self.promised;
         let committed = self.committed;
@@ -417,6 +298,5 @@ impl Replica {
         if let Some(round) = read {
             self.out.send_early.push((self.peers[i].id, Message::Read { ballot, round }));
         }
-        self.pump(now, i);
     }
 }

@@ -1,21 +1,13 @@
 //! The learner: applies chosen entries in order, and catches up from a peer's log or from a snapshot.
 
 use super::message::{Body, Durable, Entry, Event, Message, Prefix, Record};
-use super::{Replica, Role};
+use super::{MESSAGE_BYTES_MAX, Peer, Replica, Role};
 use crate::ids::{Ballot, PodId};
 use crate::time::{Span, Time};
 
 /// How long a replica waits before it requests, or starts to send, another snapshot. A large shard takes seconds to
 /// send.
 const SNAPSHOT_PATIENCE: Span = Span::from_millis(5_000);
-
-/// The size limit of one catch-up answer. It is small because a returning pod catches up in all shards at once, and its
-/// clients wait while it applies the answers.
-const CATCH_UP_BYTES_MAX: usize = 12 << 10;
-
-/// After a snapshot, extra log entries are kept for the receiving peer until it lacks at most this many. So few entries
-/// normally stay in memory anyway.
-const CAUGHT_UP_WITHIN: u64 = 64;
 
 impl Replica {
     /// Applies the entry that was just added to the chosen prefix.
@@ -76,7 +68,7 @@ impl Replica {
         if now < self.catch_up_at || peer == self.config.me.pod {
             return;
         }
-        self.catch_up_at = now + self.config.timing.retry;
+        self.catch_up_at = now + self.retry_after(peer);
         let from = self.log.applied() + 1;
         self.out.send_early.push((peer, Message::CatchUp { ballot: self.promised, from }));
     }
@@ -95,20 +87,29 @@ impl Replica {
         }
     }
 
+    /// Limits the size of the next answers to `CatchUp`, so that they suit the link to the peer that asks.
+    pub fn limit_answers(&mut self, bytes_max: usize) {
+        self.answer_bytes_max = bytes_max.min(MESSAGE_BYTES_MAX);
+    }
+
     /// Sends a peer the chosen entries from `index` on, or asks the caller for a snapshot if they have been dropped.
-    /// Any replica may answer, whatever its ballot, because a chosen entry never changes.
-    pub(super) fn on_catch_up(&mut self, now: Time, from: PodId, index: u64) {
+    /// Any replica may answer, whatever its ballot, because a chosen entry never changes. `followed` is the peer's ballot.
+    pub(super) fn on_catch_up(&mut self, now: Time, from: PodId, followed: Ballot, index: u64) {
+        if self.streams(from, followed, index) {
+            // The link would carry these entries twice.
+            return;
+        }
         let ballot = self.promised;
         let applied = self.log.applied();
-        self.peer_applied(from, index.saturating_sub(1));
-        let is_paced = self.peers.iter().any(|peer| peer.id == from && peer.is_paced(self.committed));
-        match self.log.chosen_from(index, CATCH_UP_BYTES_MAX) {
-            // Send nothing to a member whose catch-up the leader throttles. It gets the entries through `Accept`
-            // messages, at the throttled rate.
-            Some(entries) if entries.is_empty() || is_paced => {}
+        match self.log.chosen_from(index, self.answer_bytes_max) {
             Some(entries) => {
-                // There is no need to wait for the local fsync: chosen entries are already durable on a majority.
-                self.out.send_early.push((from, Message::Chosen { ballot, from: index, entries, applied }));
+                self.answered_catch_up(from, index, index + entries.len() as u64);
+                if !entries.is_empty() {
+                    // There is no need to wait for the local fsync: chosen entries are already durable on a majority.
+                    self.out
+                        .send_early
+                        .push((from, Message::Chosen { ballot, from: index, entries, applied }));
+                }
             }
             None => {
                 if index <= self.compacted.applied {
@@ -187,47 +188,17 @@ impl Replica {
         self.catch_up_at = time;
     }
 
-    /// Records that a snapshot for `peer` was taken at the current applied index. Later entries are kept, up to a size
-    /// limit, until the peer has caught up.
-    pub fn snapshot_taken(&mut self, peer: PodId) {
-        let from = self.log.applied() + 1;
-        if let Some(peer) = self.peers.iter_mut().find(|p| p.id == peer) {
-            peer.wants_from = Some(from);
+    /// Whether the shard can commit nothing until `pod` has caught up, as far as this replica can tell.
+    #[must_use]
+    pub fn waits_for(&self, now: Time, pod: PodId) -> bool {
+        if !matches!(self.role, Role::Leader(_)) {
+            return self.leader().is_none();
         }
-        self.keep_what_is_wanted();
-    }
-
-    /// Records that `peer` has received its whole snapshot. It may get another one after an election timeout.
-    pub fn snapshot_sent(&mut self, now: Time, peer: PodId) {
-        let again = now + self.config.timing.election_timeout;
-        if let Some(peer) = self.peers.iter_mut().find(|p| p.id == peer) {
-            peer.snapshot_at = again;
-        }
-    }
-
-    /// Records that the snapshot transfer to `peer` was aborted, and stops keeping entries for that peer.
-    pub fn snapshot_given_up(&mut self, now: Time, peer: PodId) {
-        self.snapshot_sent(now, peer);
-        if let Some(peer) = self.peers.iter_mut().find(|p| p.id == peer) {
-            peer.wants_from = None;
-        }
-        self.keep_what_is_wanted();
-    }
-
-    /// Records that `peer` has applied up to `index`, and releases the entries that were kept for it up to there.
-    pub(super) fn peer_applied(&mut self, peer: PodId, index: u64) {
-        let applied = self.log.applied();
-        let Some(peer) = self.peers.iter_mut().find(|p| p.id == peer) else { return };
-        let Some(from) = peer.wants_from else { return };
-        if index + 1 >= from {
-            peer.wants_from = (index + CAUGHT_UP_WITHIN < applied).then_some(index + 1);
-            self.keep_what_is_wanted();
-        }
-    }
-
-    fn keep_what_is_wanted(&mut self) {
-        let wanted = self.peers.iter().filter_map(|peer| peer.wants_from).min();
-        self.log.want_from(wanted);
+        let timeout = self.election_timeout(now);
+        let helps = |peer: &Peer| {
+            peer.id != pod && now.since(peer.heard_at) < timeout && peer.acked + 1 >= self.log.first()
+        };
+        !self.log.members().is_quorum(|member| self.of_voter(member, true, helps))
     }
 
     /// Moves the replica to the position of a received snapshot. Returns `false` if the snapshot is not ahead. The
@@ -243,6 +214,7 @@ impl Replica {
             self.step_down(now);
         }
         let promised = self.promised;
+        self.release_retained();
         self.take_position(durable);
         self.follow_members(now);
         self.overtaken(now, promised);

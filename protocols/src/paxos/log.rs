@@ -13,17 +13,13 @@ pub const HISTORY_BYTES_MAX: usize = 1 << 20;
 /// enough for a peer that restarts or briefly loses its link. For a longer gap, a snapshot is cheaper.
 const CHECKPOINTED_PART: usize = 4;
 
-/// While a peer installs a snapshot, the history limit is multiplied by this, to keep the entries chosen in the
-/// meantime. A peer that falls further behind needs another snapshot.
-const BEHIND_SNAPSHOT_TIMES: usize = 8;
-
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Log {
     /// The index of `chosen[0]`. Earlier entries have been dropped.
     first: u64,
     chosen: History,
     checkpointed: u64,
-    /// The first index that a peer will need after it has installed its snapshot.
+    /// The first index that a peer still needs. No entry is dropped from there on.
     wanted_from: Option<u64>,
     history_bytes_max: usize,
     /// Accepted entries that are not yet known to be chosen, in log order.
@@ -141,26 +137,22 @@ impl Log {
         self.checkpointed = self.checkpointed.max(index.min(self.applied()));
         self.trim();
     }
-    /// Keeps the entries from `index` on for a peer that installs a snapshot. `None` releases them.
+    /// Keeps the entries from `index` on for a peer. `None` releases them.
     pub fn want_from(&mut self, index: Option<u64>) {
         if self.wanted_from != index {
             self.wanted_from = index;
             self.trim();
         }
     }
+    /// By how much the entries that are kept for peers exceed the usual history.
+    pub fn retained_bytes(&self) -> usize {
+        let covered = self.first <= self.checkpointed;
+        let bytes_max =
+            if covered { self.history_bytes_max / CHECKPOINTED_PART } else { self.history_bytes_max };
+        self.chosen.weight_bytes().saturating_sub(bytes_max)
+    }
     fn trim(&mut self) {
-        loop {
-            let covered = self.first <= self.checkpointed;
-            let bytes_max = if self.wanted_from.is_some_and(|wanted| wanted <= self.first) {
-                self.history_bytes_max * BEHIND_SNAPSHOT_TIMES
-            } else if covered {
-                self.history_bytes_max / CHECKPOINTED_PART
-            } else {
-                self.history_bytes_max
-            };
-            if self.chosen.weight_bytes() <= bytes_max {
-                return;
-            }
+        while self.retained_bytes() > 0 && self.wanted_from.is_none_or(|wanted| wanted > self.first) {
             self.chosen.drop_oldest();
             self.first += 1;
         }
@@ -214,11 +206,12 @@ mod tests {
         choose(&mut log, 20);
         assert_eq!(log.chosen_from(11, usize::MAX).map(|entries| entries.len()), Some(20));
         choose(&mut log, 100);
-        assert_eq!(log.chosen_from(11, usize::MAX), None, "within a bound");
+        assert_eq!(log.first(), 11);
+        assert!(log.retained_bytes() > 100 * 904, "the caller sees how much is kept");
         log.want_from(Some(105));
         choose(&mut log, 1);
-        assert_eq!(log.first(), 105, "what lies before it goes when there is too much");
+        assert_eq!(log.first(), 105, "what lies before it goes");
         log.want_from(None);
-        assert_eq!(log.first(), 131);
+        assert_eq!((log.first(), log.retained_bytes()), (131, 0));
     }
 }

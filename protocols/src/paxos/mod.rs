@@ -59,10 +59,13 @@ mod peers;
 mod quiet;
 mod quorum_reads;
 mod reads;
+mod retention;
+mod stream;
 
 pub use log::HISTORY_BYTES_MAX;
 pub use message::{Body, Durable, Effects, Entry, Event, Message, PreVoted, Prefix, Record};
 pub use quorum_reads::{ReadState, Verdict, judge, judge_among};
+pub use stream::Unsent;
 
 use crate::election_timeout::ElectionTimeout;
 use crate::ids::{Ballot, Member, PodId, Shard};
@@ -80,8 +83,8 @@ use std::collections::BTreeMap;
 /// and a round trip lasts a few turns. Beyond that, larger entries are more efficient than more entries.
 pub const PROPOSALS_IN_FLIGHT_MAX: u64 = 64;
 /// The approximate size limit for the entries in one message, which may always hold one entry. Larger messages would
-/// block a link for longer than a heartbeat interval.
-const MESSAGE_BYTES_MAX: usize = 128 << 10;
+/// block even a fast link for longer than a heartbeat interval.
+pub const MESSAGE_BYTES_MAX: usize = 128 << 10;
 
 /// The settings of one replica.
 #[derive(Clone, Debug, Hash)]
@@ -108,7 +111,7 @@ pub struct Timing {
     pub election_timeout: Span,
     /// The k-th voter delays its candidacy by k times this span, so that candidates rarely collide.
     pub stagger: Span,
-    /// How long to wait without progress before resending a message.
+    /// How long to wait without progress before resending a message to a near peer.
     pub retry: Span,
     /// How long the preferred leader must stay up to date before it is offered the leadership.
     pub handover: Span,
@@ -169,6 +172,8 @@ pub struct Replica {
     /// gap in the leader's proposals (`Missing`).
     catch_up_at: Time,
     missing_at: Time,
+    /// The approximate size limit of an answer to `CatchUp`.
+    answer_bytes_max: usize,
     /// Events from the log replay, held back until the replay ends.
     replayed: Vec<Event>,
 
@@ -201,7 +206,11 @@ pub struct Replica {
 #[derive(Clone, Debug, Hash)]
 enum Role {
     Follower,
-    PreVote { granted: Vec<PodId> },
+    /// `first_poll` is the number of the first poll since this replica lost its leader.
+    PreVote {
+        first_poll: u64,
+        granted: Vec<PodId>,
+    },
     Candidate(Candidate),
     Leader(Leader),
 }
@@ -227,6 +236,7 @@ impl Replica {
             told: Ballot::ZERO,
             catch_up_at: now,
             missing_at: now,
+            answer_bytes_max: MESSAGE_BYTES_MAX,
             replayed: Vec::new(),
             role: Role::Follower,
             peers: Vec::new(),
@@ -292,7 +302,7 @@ impl Replica {
             }
             Message::Read { ballot, round } => self.on_read(now, from, ballot, round),
             Message::ReadOk { ballot, round } => self.on_read_ok(now, from, ballot, round),
-            Message::CatchUp { ballot: _, from: index } => self.on_catch_up(now, from, index),
+            Message::CatchUp { ballot, from: index } => self.on_catch_up(now, from, ballot, index),
             Message::Chosen { ballot: _, from: first, entries, applied } => {
                 self.on_chosen(now, from, first, entries, applied);
             }
@@ -362,7 +372,7 @@ impl Replica {
             // What was queued on the old link is lost.
             self.peers[i].sent = self.peers[i].acked;
             self.peers[i].snapshot_at = now;
-            self.greet(now, i);
+            self.greet(i);
             self.prepare(now, Some(peer));
         } else {
             self.snapshot_given_up(now, peer);

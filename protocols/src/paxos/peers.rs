@@ -2,7 +2,7 @@
 
 use super::Replica;
 use crate::ids::{Member, PodId};
-use crate::time::Time;
+use crate::time::{Span, Time};
 
 /// A replica's view of one peer. Most fields matter only to a leader.
 #[derive(Clone, Debug, Default, Hash)]
@@ -11,6 +11,8 @@ pub(super) struct Peer {
     /// Whether the peer is a voting member, according to this replica's log.
     pub voter: bool,
     pub up: bool,
+    /// How long the peer takes to answer. Zero for a near peer, whose answers the configured intervals allow for.
+    pub round_trip: Span,
     /// In the current ballot: the last index that the peer has acknowledged, the last index sent to it, and the last
     /// commit index sent to it.
     pub acked: u64,
@@ -30,9 +32,11 @@ pub(super) struct Peer {
     pub sent_at: Time,
     pub heard_at: Time,
     pub progress_at: Time,
+    /// How often the unacknowledged entries were sent again since the peer's last progress.
+    pub resends: u8,
     /// The earliest time at which the peer may get another snapshot.
     pub snapshot_at: Time,
-    /// While the peer catches up after a snapshot: the first log index to keep for it.
+    /// The first log index to keep for the peer.
     pub wants_from: Option<u64>,
 }
 
@@ -62,6 +66,20 @@ impl Replica {
         Member { pod, disk: self.config.disks.get(&pod).copied().unwrap_or_default() }
     }
 
+    /// Tells this replica how long each peer takes to answer. It then waits that much longer for the peer.
+    pub fn set_round_trips(&mut self, round_trip: impl Fn(PodId) -> Span) {
+        self.peers.iter_mut().for_each(|peer| peer.round_trip = round_trip(peer.id));
+    }
+
+    pub(super) fn round_trip(&self, pod: PodId) -> Span {
+        self.peers.iter().find(|peer| peer.id == pod).map(|peer| peer.round_trip).unwrap_or_default()
+    }
+
+    /// How long to wait for the answer of `pod` before a message is sent again.
+    pub(super) fn retry_after(&self, pod: PodId) -> Span {
+        Span(self.config.timing.retry.0 + 2 * self.round_trip(pod).0)
+    }
+
     /// A fact about `member`: `own` for this replica, and the default for a member whose disk is lost.
     pub(super) fn of_voter<T: Default>(&self, member: Member, own: T, of_peer: impl Fn(&Peer) -> T) -> T {
         if member == self.config.me {
@@ -84,6 +102,7 @@ impl Replica {
                 None => self.peers.push(Peer::new(id, voter, self.log.applied(), now)),
             }
         }
+        self.keep_what_is_wanted();
     }
 
     /// Sets the learners: pods that receive all entries, so that they can become members.

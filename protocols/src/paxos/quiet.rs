@@ -75,7 +75,10 @@ impl Replica {
             return;
         }
         let timing = self.config.timing;
-        self.heard(now - Span((BEATS_TO_SUSPECT * timing.heartbeat.0).min(timing.election_timeout.0 / 2)));
+        // A leader that is still quiet sends its first heartbeat only when this follower's message has reached it.
+        let round_trip = self.leader.map(|leader| self.round_trip(leader)).unwrap_or_default();
+        let unnoticed = Span((BEATS_TO_SUSPECT * timing.heartbeat.0).min(timing.election_timeout.0 / 2));
+        self.heard(now + round_trip - unnoticed);
         if let Some(leader) = self.leader {
             self.acknowledge(leader, self.promised);
         }

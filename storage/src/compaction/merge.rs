@@ -154,12 +154,13 @@ struct Filter {
 }
 
 impl CompactionFilter for Filter {
-    /// Drops the records of cleared shards. That may uncover an older value in another file, but such keys are never
+    /// Drops the records of generations that are garbage. That may uncover an older value in another file, but such keys are never
     /// read.
     fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
         self.steps.as_mut().map_or(Ok(()), Steps::count_record)?;
-        let is_cleared = Prefix::of(item.key()).is_some_and(|prefix| self.generations.is_cleared(prefix));
-        Ok(if is_cleared { Verdict::Destroy } else { Verdict::Keep })
+        let is_garbage =
+            Prefix::of(item.key()).is_some_and(|prefix| self.generations.is_garbage(prefix, prefix));
+        Ok(if is_garbage { Verdict::Destroy } else { Verdict::Keep })
     }
 }
 

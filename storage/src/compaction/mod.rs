@@ -29,7 +29,7 @@ use fjall::{AbstractTree, Database, Keyspace};
 use lsm_tree::Table;
 use merge::{Pace, Tree};
 use policy::{FREE_PARTS, LAST, LEVELS, Level, Shape};
-pub use replaced::Replaced;
+pub use replaced::{Replaced, spare_bytes};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
@@ -159,12 +159,15 @@ impl Compactor {
         if self.tree.runs(0) >= self.first_level_files {
             self.merge_first_level(room)?;
         }
-        if let Some(first) = self.cleared_file() {
+        if let Some((first, last)) = self.garbage_file() {
             // fjall drops files only while nothing is being merged.
             self.hurry_down_to(LAST);
             if self.merges.is_empty() {
-                let end = self.generations.prefix(first.shard);
-                return Ok(self.tree.records.tree.drop_range(first.encode()..end.encode())?);
+                return Ok(self
+                    .tree
+                    .records
+                    .tree
+                    .drop_range(first.encode()..last.next_generation().encode())?);
             }
         }
         if let Some(to) = self.destination(room, purges) {
@@ -230,18 +233,19 @@ impl Compactor {
         Ok(())
     }
 
-    /// The first key prefix of a file that holds only records of one cleared shard. Such a file can be deleted without
+    /// The first and the last key prefix of a file that holds only garbage of one shard. Such a file can be deleted without
     /// a merge.
-    fn cleared_file(&self) -> Option<Prefix> {
+    fn garbage_file(&self) -> Option<(Prefix, Prefix)> {
+        let version = self.tree.records.tree.current_version();
         let generations = self.generations.get();
-        self.tree.records.tree.current_version().iter_tables().find_map(|file| {
+        version.iter_tables().find_map(|file| {
             let keys = &file.metadata.key_range;
             let (first, last) = (Prefix::of(keys.min())?, Prefix::of(keys.max())?);
-            (first.shard == last.shard && generations.is_cleared(last)).then_some(first)
+            (first.shard == last.shard && generations.is_garbage(first, last)).then_some((first, last))
         })
     }
 
-    /// Whether a full merge is due, to remove the records of a cleared shard. First flushes and merges those records to
+    /// Whether a full merge is due, to remove garbage. First flushes and merges those records to
     /// level 1, which may take several calls.
     fn prepare_purge(&mut self) -> fjall::Result<bool> {
         let tree = &self.tree.records.tree;

@@ -19,6 +19,8 @@ const HELD_FILES_MAX: usize = 32;
 /// With less free disk space than this, a starting store deletes leftover files and compacts at once. With more, it
 /// postpones both, to start faster.
 const FREE_BYTES_MIN: u64 = 1 << 30;
+/// Snapshots leave this much of the disk free.
+const RESERVE_BYTES: u64 = 256 << 20;
 
 #[derive(Default)]
 pub struct Replaced {
@@ -32,6 +34,13 @@ pub struct Replaced {
 /// The free space on the file system that holds `dir`.
 pub fn free_bytes(dir: &Path) -> u64 {
     rustix::fs::statvfs(dir).map_or(u64::MAX, |it| it.f_bavail * it.f_frsize)
+}
+
+/// The free space beyond a reserve for the journals and for the merge of level 0. On a small disk, the reserve is a tenth.
+pub fn spare_bytes(dir: &Path) -> u64 {
+    let reserve = |blocks: u64, block_bytes: u64| RESERVE_BYTES.min(blocks * block_bytes / 10);
+    rustix::fs::statvfs(dir)
+        .map_or(u64::MAX, |it| (it.f_bavail * it.f_frsize).saturating_sub(reserve(it.f_blocks, it.f_frsize)))
 }
 
 pub fn has_room(dir: &Path) -> bool {

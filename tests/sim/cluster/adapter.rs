@@ -15,6 +15,8 @@ use std::collections::BTreeMap;
 /// Snapshot parts are tiny, so that even a small shard is sent in many parts.
 const COPY_PART_BYTES: usize = 512;
 const COPY_WINDOW: u32 = 3;
+/// The thinnest link carries this in about 30 ms, as it does with a real pod's smallest window.
+const IN_FLIGHT_BYTES_MIN: usize = 1 << 10;
 
 /// When pods replace a lost disk by themselves. The simulated operator is faster about half of the time.
 const REPLACE_LOST_AFTER: Span = Span::from_millis(1_000);
@@ -29,6 +31,17 @@ const fn protocol(replication: Replication) -> Protocol {
 /// A byte limit for the outbox. In scenarios with a short log, it is so small that two deliveries reach it.
 const fn small_if_short(scenario: &Scenario, usual_bytes: usize) -> usize {
     if scenario.log_bytes_max == SHORT_LOG { 128 } else { usual_bytes }
+}
+
+/// The memory that a pod may take for peers that catch up: for retained entries, and for the snapshots that it sends. Both are
+/// below a seed's data if pods are small.
+pub fn catch_up_bytes_max(scenario: &Scenario) -> (usize, usize) {
+    let Limits { retained_bytes_max, walks_bytes_max, .. } = Limits::default();
+    if scenario.conditions.are_pods_small {
+        (64 << 10, 24 << 10)
+    } else {
+        (retained_bytes_max, walks_bytes_max)
+    }
 }
 
 /// The time-outs of a real pod. Those derived from nginx's time-out shrink if the simulated proxy gives up
@@ -77,6 +90,7 @@ pub fn recover(
 ) -> Node {
     let replicas = scenario.replicas();
     let pods = (0..scenario.formed).map(|i| PodId(u8::try_from(i).expect("a handful of pods"))).collect();
+    let (retained_bytes_max, walks_bytes_max) = catch_up_bytes_max(scenario);
     let config = Config {
         me: pod,
         pods,
@@ -107,7 +121,10 @@ pub fn recover(
             history_bytes_max: scenario.history_bytes_max,
             copy_part_bytes: COPY_PART_BYTES,
             copy_window: COPY_WINDOW,
-            copies_bytes_max: if scenario.conditions.are_pods_small { 8 << 10 } else { 1 << 30 },
+            retained_bytes_max,
+            walks_bytes_max,
+            in_flight_bytes_min: IN_FLIGHT_BYTES_MIN,
+            in_flight_bytes_max: scenario.backlog_bytes_max.map_or(usize::MAX / 4, |bytes| bytes / 2),
             // With the short target, a resize soon falls behind and moves shards in parallel. With the long
             // one, it can pause between moves.
             resize_aim: Span::from_millis(if scenario.log_bytes_max == SHORT_LOG { 500 } else { 5_000 }),
@@ -119,6 +136,7 @@ pub fn recover(
         },
         seed: u64::from(pod.0) << 32 | now.0,
     };
+    disk.forget_staged();
     let mut node = Node::new(config, &disk.handle(), now);
     node.set_zone(scenario.zone(pod.0.into()));
     for no in node.status().shards.iter().filter(|it| it.module == "payment").map(|it| it.shard) {

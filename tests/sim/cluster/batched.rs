@@ -4,7 +4,6 @@ use crate::adapter::{Message, Outcome};
 use crate::holds::{hold, scenario};
 use crate::scenario::Scenario;
 use crate::steps::{PODS, Steps};
-use kassa_contract::level::Level;
 use kassa_contract::orders::OrderName;
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::Module;
@@ -39,9 +38,8 @@ fn shop(scenario: Scenario) -> Steps {
 }
 
 /// The number of requests or answers in each message, when `purchases` purchases reach payment's only pod together.
-fn message_sizes(founding_level: Level, purchases: u32) -> Vec<usize> {
-    let mut steps =
-        shop(Scenario { copies: 1, payment_pods: 1, stock_pods: 1, founding_level, ..scenario(2) });
+fn message_sizes(purchases: u32) -> Vec<usize> {
+    let mut steps = shop(Scenario { copies: 1, payment_pods: 1, stock_pods: 1, ..scenario(2) });
     let sizes = Rc::new(RefCell::new(Vec::new()));
     let seen = Rc::clone(&sizes);
     steps.loses = Box::new(move |_, _, message| {
@@ -65,10 +63,8 @@ fn message_sizes(founding_level: Level, purchases: u32) -> Vec<usize> {
 
 #[test]
 fn two_pods_need_one_message_for_each_step_of_many_purchases() {
-    let (batched, old) = (Level::CHECKOUT_BATCHES, Level::LEDGER);
-    assert_eq!(message_sizes(batched, 40)[..4], [40, 40, 4, 4], "reserve, vote, confirm, acknowledge");
-    assert_eq!(message_sizes(batched, 300)[..4], [256, 44, 256, 44], "a message has a limit");
-    assert!(message_sizes(old, 40).iter().all(|size| *size == 1));
+    assert_eq!(message_sizes(40)[..4], [40, 40, 4, 4], "reserve, vote, confirm, acknowledge");
+    assert_eq!(message_sizes(300)[..4], [256, 44, 256, 44], "a message has a limit");
 }
 
 #[test]

@@ -87,7 +87,8 @@ pub fn draw(scenario: &mut Scenario, mut rng: ChaCha8Rng) {
 
 /// In half of the seeds, all pods are near. Otherwise all are far apart, or one is far from the rest, or each pair differs.
 fn round_trips_us(pods: usize, rng: &mut ChaCha8Rng) -> Vec<Vec<u64>> {
-    let longest = if rng.random_ratio(1, 4) { ROUND_TRIP_US_MAX } else { rng.random_range(0..ROUND_TRIP_US_MAX) };
+    let longest =
+        if rng.random_ratio(1, 4) { ROUND_TRIP_US_MAX } else { rng.random_range(0..ROUND_TRIP_US_MAX) };
     let far = rng.random_range(0..pods);
     match rng.random_range(0..6) {
         0 => by_pair(pods, |_, _| longest),
@@ -99,7 +100,8 @@ fn round_trips_us(pods: usize, rng: &mut ChaCha8Rng) -> Vec<Vec<u64>> {
 
 /// A symmetric table, for which `value` is asked once for each pair of pods.
 fn by_pair(pods: usize, mut value: impl FnMut(usize, usize) -> u64) -> Vec<Vec<u64>> {
-    let below: Vec<Vec<u64>> = (0..pods).map(|one| (0..one).map(|other| value(one, other)).collect()).collect();
+    let below: Vec<Vec<u64>> =
+        (0..pods).map(|one| (0..one).map(|other| value(one, other)).collect()).collect();
     let of = |one: usize, other: usize| below[one.max(other)].get(one.min(other)).copied().unwrap_or(0);
     (0..pods).map(|one| (0..pods).map(|other| of(one, other)).collect()).collect()
 }
@@ -119,7 +121,10 @@ fn rates(pods: usize, rng: &mut ChaCha8Rng) -> Vec<Option<u64>> {
 /// Whether each shard keeps its write quorum without any one pod, once these faults have ended.
 pub fn bears_an_absence(scenario: &Scenario, faults: &[Fault]) -> bool {
     let changes_members = |fault: &Fault| {
-        matches!(fault.kind, Kind::Rot { .. } | Kind::LostDisk { .. } | Kind::LostZone { .. } | Kind::Scale(_))
+        matches!(
+            fault.kind,
+            Kind::Rot { .. } | Kind::LostDisk { .. } | Kind::LostZone { .. } | Kind::Scale(_)
+        )
     };
     scenario.bears_a_loss() && !faults.iter().any(changes_members)
 }

@@ -67,96 +67,111 @@ fn the_beginning_of_a_log_takes_the_place_of_half_a_copy() {
     assert_eq!(held_after(vec![part(), log()]), of_log);
 }
 
-/// A new pod that has received only the first part of a copy, with `records` records.
-fn with_half_a_copy(records: usize) -> (Node, Disk) {
-    let scenario = Scenario { shards: 1, ..Scenario::steady(Replication::Paxos, Replication::Paxos) };
-    let disk = Disk::default();
-    let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &disk, Time(0));
-    let records = (0..records).map(|n| (format!("old {n}").into(), Some(Bytes::from("value")))).collect();
-    let part = Part { shard: SHARD, copy: 7, no: 0, records, position: None };
-    round(&mut node, &disk, vec![Message::Copy(part)]);
-    (node, disk)
+fn start(disk: &Disk) -> Node {
+    let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
+    adapter::start(
+        PodId(2),
+        BTreeMap::new(),
+        &Scenario { shards: 1, log_bytes_max: SHORT_LOG, ..steady },
+        disk,
+        Time(0),
+    )
 }
 
-/// One round of a pod. Gives how many records it has changed, and the answers to parts of copies.
-fn round(node: &mut Node, disk: &Disk, messages: Vec<Message>) -> (u64, Vec<Option<u32>>) {
-    let before = node.status().cost.record_writes;
+fn held(node: &Node) -> Held {
+    node.held().into_iter().find(|held| held.shard == SHARD).expect("every pod holds it")
+}
+
+/// The first part of a copy, with enough records for a checkpoint.
+fn half_a_copy() -> Message {
+    let records = (0..500).map(|n| (format!("old {n}").into(), Some(Bytes::from("value")))).collect();
+    Message::Copy(Part { shard: SHARD, copy: 7, no: 0, records, position: None })
+}
+
+fn create() -> stock::Command {
+    stock::Command::Create { key: OpId(1), item: "item".into(), price: Money::ZERO }
+}
+
+/// One round of a pod. Gives its answers to parts of copies.
+fn round(node: &mut Node, disk: &Disk, messages: Vec<Message>) -> Vec<Option<u32>> {
     node.step(Time(1), Input::Frame { from: SOURCE, messages });
     node.tick(Time(1));
     let round = node.flush(Time(1));
     round.commit.iter().for_each(|commit| disk.apply(commit));
     disk.finish_tables().into_iter().for_each(|position| node.step(Time(1), Input::Written(position)));
-    let answers =
-        round.late.into_iter().flat_map(|(_, messages)| messages).filter_map(|message| match message {
-            Message::Copied { next, .. } => Some(next),
-            _ => None,
-        });
-    (node.status().cost.record_writes - before, answers.collect())
+    let answer = |message| if let Message::Copied { next, .. } = message { Some(next) } else { None };
+    round.late.into_iter().flat_map(|(_, messages)| messages).filter_map(answer).collect()
 }
 
-/// Delivers `messages`, and runs rounds until the pod has no immediate work. Asserts that each round changes
-/// few records.
-fn discard(node: &mut Node, disk: &Disk, mut messages: Vec<Message>) {
-    while !messages.is_empty() || node.next_wakeup() == Time(0) {
-        let (changed, _) = round(node, disk, std::mem::take(&mut messages));
-        assert!(changed < 200, "one round has changed {changed} records");
-    }
-}
-
-/// The copy's sender has died. Another pod sends its own copy or its whole log, and repeats that until the
-/// replica accepts it.
+/// The sender begins another copy or sends its whole log, and repeats that until the replica has accepted it.
 #[test]
-fn half_a_large_copy_is_deleted_over_many_rounds() {
+fn nothing_is_left_of_an_abandoned_copy() {
     for messages in [copy(), log_of(&[])].map(Vec::from) {
-        let (mut node, disk) = with_half_a_copy(5_000);
-        discard(&mut node, &disk, messages.clone());
-        discard(&mut node, &disk, messages.clone());
-        assert!(node.held().contains(&held_after(messages)), "the replica differs from one that had no half");
+        let disk = Disk::default();
+        let mut node = start(&disk);
+        round(&mut node, &disk, vec![half_a_copy()]);
+        assert!(disk.staged_bytes() > 0, "the half is on the disk");
+        for _ in 0..3 {
+            round(&mut node, &disk, messages.clone());
+        }
+        assert_eq!(held(&node), held_after(messages));
+        assert_eq!(disk.staged_bytes(), 0);
     }
 }
 
-/// Another peer sends the start of the log, so the replica deletes its partial copy. It must then reject the
-/// copy's last part.
+/// The replica has applied log entries since the copy began, and has deleted the copy's first part.
 #[test]
 fn a_copy_whose_beginning_was_deleted_has_no_end() {
-    let (mut node, disk) = with_half_a_copy(5_000);
-    discard(&mut node, &disk, log_of(&[]).into());
-    let [_, Message::Copy(end)] = copy() else { panic!("a copy has parts") };
-    let (_, answers) = round(&mut node, &disk, vec![Message::Copy(Part { copy: 7, ..end })]);
-    assert_eq!(answers, [None]);
-}
-
-/// The records of half a copy are of different moments, and may contradict each other.
-#[test]
-fn nobody_reads_half_a_copy_after_a_restart() {
-    let scenario = Scenario { shards: 1, ..Scenario::steady(Replication::Paxos, Replication::Paxos) };
     let disk = Disk::default();
-    let start = |disk: &Disk| adapter::start(PodId(2), BTreeMap::new(), &scenario, disk, Time(0));
     let mut node = start(&disk);
-    let shard = Shard::new(Module::Payment, 0);
-    let no_charge = Bytes::from(vec![payment::UNFINISHED]);
-    // 100 records are enough to trigger a checkpoint.
-    let others = (0..100).map(|n| Bytes::from(format!("~{n}")));
-    let records = others.chain([no_charge.clone()]).map(|key| (key, Some(Bytes::new()))).collect();
-    let part = Message::Copy(Part { shard, copy: 1, no: 0, records, position: None });
-    node.step(Time(1), Input::Frame { from: SOURCE, messages: vec![part] });
-    disk.apply(&node.flush(Time(1)).commit.expect("the part is written"));
-    assert!(disk.get(shard, &no_charge).is_some());
-    drop(start(&disk));
+    round(&mut node, &disk, vec![half_a_copy()]);
+    round(&mut node, &disk, log_of(&[]).into());
+    let [_, Message::Copy(end)] = copy() else { panic!("a copy has parts") };
+    assert_eq!(round(&mut node, &disk, vec![Message::Copy(Part { copy: 7, ..end })]), [None]);
+    assert_eq!(held(&node), held_after(log_of(&[]).into()));
 }
 
-/// A replica stores only the differences between a copy and its own records. Once a log entry changes those
-/// records, the differences are invalid.
+/// The old records may be the second copy of a chosen entry, so they count until the whole copy replaces them.
 #[test]
-fn a_copy_is_given_up_when_the_log_goes_on() {
-    let create = stock::Command::Create { key: OpId(1), item: "item".into(), price: Money::ZERO };
-    let ([lead, create], [first, end]) = (log_of(&[create]), copy());
-    assert_eq!(held_after(vec![lead.clone(), create.clone(), first.clone(), end.clone()]).position, 9);
-    assert_eq!(held_after(vec![lead.clone(), first, create.clone(), end]), held_after(vec![lead, create]));
+fn a_crash_leaves_the_old_records_or_the_whole_copy() {
+    let (disk, [_, Message::Copy(end)]) = (Disk::default(), copy()) else { panic!("a copy has parts") };
+    let mut node = start(&disk);
+    round(&mut node, &disk, log_of(&[create()]).into());
+    let old = held(&node);
+    round(&mut node, &disk, vec![half_a_copy()]);
+    assert!(disk.staged_bytes() > 0, "the half is on the disk");
+    assert_eq!((held(&node), held(&start(&disk.copy()))), (old, old));
+
+    node.step(Time(1), Input::Frame { from: SOURCE, messages: vec![Message::Copy(Part { copy: 7, ..end })] });
+    let commit = node.flush(Time(1)).commit.expect("the switch is written");
+    let after_crash = |steps| {
+        let crashed = disk.copy();
+        crashed.apply_partly(&commit, steps);
+        held(&start(&crashed))
+    };
+    let mut states: Vec<Held> = (0..=Disk::steps(&commit)).map(after_crash).collect();
+    states.dedup();
+    disk.apply(&commit);
+    assert_eq!(states, [old, held(&node)]);
+    assert_eq!((held(&node).position, disk.scan(SHARD, b"old", None, 999).len()), (9, 500));
 }
 
-/// A reservation becomes a record only at a checkpoint. If the incoming copy has passed that key by then, the
-/// replica must still delete the record.
+/// Up to 0.10.0, a replica that had applied nothing wrote a copy straight into its records. Those of half a copy are of
+/// different moments, and may contradict each other.
+#[test]
+fn half_a_copy_from_an_earlier_release_is_never_read() {
+    let disk = Disk::default();
+    round(&mut start(&disk), &disk, Vec::new());
+    let unfinished = Bytes::from(vec![payment::UNFINISHED]);
+    disk.write(Shard::new(Module::Payment, 0), vec![(unfinished, Some(Bytes::new()))]);
+    disk.write(SHARD, vec![("old".into(), Some("value".into()))]);
+    let mut node = start(&disk);
+    round(&mut node, &disk, log_of(&[create()]).into());
+    assert_eq!(held(&node), held_after(log_of(&[create()]).into()));
+    assert_eq!(held(&start(&disk)), held(&node));
+}
+
+/// A reservation becomes a record only at a checkpoint, which may come while a copy arrives.
 #[test]
 fn a_checkpoint_during_a_copy_leaves_no_old_reservation() {
     let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);

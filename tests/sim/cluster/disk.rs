@@ -7,11 +7,13 @@
 //! A background write to the tables is visible at once, but any crash may undo it, store by store. A store
 //! clears shards in a separate write after its records, which is visible only once it is durable.
 //!
+//! A staged copy is a table like any other, until a switch moves it to its shard or the pod starts again.
+//!
 //! Each lookup also asserts that the filter of stored keys knows the key that was found.
 
 use crate::filter::Filter;
 use bytes::Bytes;
-use kassa_node::{CLEAR, Commit};
+use kassa_node::{CLEAR, Commit, SWITCH};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables;
 use kassa_shop::ledger;
@@ -45,6 +47,8 @@ struct Contents {
     writing: Option<(u64, Vec<Unsynced>)>,
     /// Whether the disk is corrupt, which the pod detects at its next start.
     rotten: bool,
+    /// The most bytes that staged copies may take, if the disk is short of room.
+    room_bytes: Option<usize>,
 }
 
 /// A write to the tables that is not durable yet. `if_kept` is applied when the write becomes durable, and
@@ -83,10 +87,15 @@ impl Contents {
         Some(position)
     }
 
-    /// Applies `changes`, and returns the changes that undo them. Clearing a shard cannot be undone.
+    /// Applies `changes`, and returns the changes that undo them. Clearing and switching cannot be undone.
     fn change(&mut self, changes: &[(Shard, tables::Change)]) -> Changes {
         let mut undo = Vec::new();
         for (shard, change) in changes {
+            if *change == SWITCH {
+                let staged = self.tables.remove(shard).expect("a switch follows records of the staged copy");
+                self.tables.insert(shard.unstaged(), staged);
+                continue;
+            }
             if let (key, Some(_)) = change {
                 self.filter.insert(*shard, key);
             }
@@ -135,6 +144,8 @@ impl Disk {
     pub fn apply_partly(&self, commit: &Commit, steps: usize) {
         let mut stores = self.stores();
         if steps > 0 {
+            let switches = commit.tables.iter().flat_map(|(_, changes)| changes).any(|(_, it)| *it == SWITCH);
+            assert!(!(switches && commit.in_background), "a switch is written in the background");
             if !commit.tables.is_empty() {
                 stores.end_writes(usize::MAX);
             }
@@ -201,6 +212,22 @@ impl Disk {
         self.finish_tables();
     }
 
+    /// Drops the staged copies, which last only as long as the process that has written them.
+    pub fn forget_staged(&self) {
+        self.stores().tables.retain(|shard, _| !shard.is_staged());
+    }
+
+    /// Limits the room for staged copies.
+    pub fn set_room(&self, bytes: Option<usize>) {
+        self.stores().room_bytes = bytes;
+    }
+
+    pub fn staged_bytes(&self) -> usize {
+        let stores = self.stores();
+        let staged = stores.tables.iter().filter(|(shard, _)| shard.is_staged()).flat_map(|(_, table)| table);
+        staged.map(|(key, value)| key.len() + value.len()).sum()
+    }
+
     pub fn rot(&self) {
         self.stores().rotten = true;
     }
@@ -251,6 +278,11 @@ impl tables::Disk for Disk {
             .take(limit)
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect()
+    }
+
+    fn spare_bytes(&self, _shard: Shard) -> u64 {
+        let room_bytes = self.stores().room_bytes;
+        room_bytes.map_or(u64::MAX, |room| room.saturating_sub(self.staged_bytes()) as u64)
     }
 }
 

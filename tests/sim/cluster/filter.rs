@@ -18,7 +18,9 @@ pub struct Filter {
     unread: Vec<u64>,
 }
 
+/// A staged copy keeps its hashes when it becomes the shard.
 fn hash(shard: Shard, key: &[u8]) -> u64 {
+    let shard = shard.unstaged();
     xxh3_64_with_seed(key, (shard.module as u64) << 16 | u64::from(shard.no.0))
 }
 

@@ -12,6 +12,7 @@ use crate::adapter::{Commit, Message};
 use kassa_contract::ledger::Head;
 use kassa_contract::level::Level;
 use kassa_node::log::{Logged, Record, beside};
+use kassa_node::message::{StockAnswer, StockRequest};
 use kassa_node::{Part, store_of};
 use kassa_protocols::ids::{Module, Shard, ShardNo, TxnId};
 use kassa_protocols::paxos::{self, Body, Entry};
@@ -90,8 +91,21 @@ impl Formats {
                 paxos::Message::Promise { tail: entries, .. } | paxos::Message::Chosen { entries, .. } => {
                     entries.iter().all(|entry| self.has_entry(*shard, entry))
                 }
+                paxos::Message::Quiet { .. } | paxos::Message::Quieted { .. } => true,
                 message => self.variants.suffice_for(message),
             },
+            // Every build that can be a peer understands these envelopes, whatever the cluster's level.
+            Message::Acks(_) | Message::Silent(_) => true,
+            Message::StockRequests(requests) => requests.iter().all(|(_, request)| match request {
+                StockRequest::Reserve(reserve) => {
+                    reserve.purpose.as_ref().is_none_or(|it| self.level > 1 && self.has(it))
+                }
+                StockRequest::Resolve { .. } => true,
+            }),
+            Message::StockAnswers(answers) => answers.iter().all(|(_, answer)| match answer {
+                StockAnswer::Vote { vote, .. } => self.has(vote),
+                StockAnswer::Resolved { .. } => true,
+            }),
             Message::Relay { message, .. } => self.has_message(message),
             Message::Copy(Part { shard, records, .. }) => {
                 records.iter().all(|change| self.has_change(*shard, change))

@@ -123,12 +123,49 @@ fn a_small_pod_catches_up_on_more_than_its_memory_holds() {
     let mut world = after_an_absence(Scenario { conditions, ..steady() });
     world.start(AWAY);
     recovery_us(&mut world, 5 * SECOND_US);
-    assert!(world.counts.copies >= 8, "each shard needs a snapshot");
+    assert!(world.counts.copies >= 6, "most shards need a snapshot");
+}
+
+#[test]
+fn a_pod_without_room_for_a_snapshot_waits_and_says_so() {
+    let mut world = after_an_absence(steady());
+    world.pods[AWAY].disk.set_room(Some(100));
+    world.start(AWAY);
+    run(&mut world, 5 * SECOND_US);
+    let before = world.net.sent_bytes[AWAY];
+    run(&mut world, 5 * SECOND_US);
+    let why = world.pods[AWAY].status().expect("it runs").not_ready;
+    assert!(why.iter().any(|it| it.contains("waits for room on its disk")), "{why:?}");
+    assert_eq!(world.pods[AWAY].disk.staged_bytes(), 0, "what did not fit is deleted");
+    assert!(world.net.sent_bytes[AWAY] - before < 200_000, "its peers keep sending snapshots");
+
+    world.pods[AWAY].disk.set_room(None);
+    recovery_us(&mut world, 10 * SECOND_US);
+}
+
+/// The snapshots of all shards take seconds, in which the clients write more than the shards keep of their logs.
+#[test]
+fn a_shard_that_has_arrived_stays_caught_up() {
+    let conditions = Conditions { are_pods_small: true, ..Conditions::default() };
+    let busy = Scenario { operations: 20_000, users: 40, items: 40, think_us: 100_000, ..steady() };
+    let mut world = world(Scenario { conditions, backlog_bytes_max: Some(BACKLOG_BYTES_MAX), ..busy }, 7);
+    run(&mut world, SECOND_US);
+    world.absent = Some(AWAY);
+    world.kill(AWAY, false, 0);
+    run(&mut world, 60 * SECOND_US);
+    world.net.conditions.rates = vec![None, None, Some(4 * RATE)];
+    world.absent = None;
+    world.start(AWAY);
+    let took_us = recovery_us(&mut world, 30 * SECOND_US);
+    println!("{} snapshots in {took_us} µs", world.counts.copies);
+    assert!(!world.clients.all_idle(), "the shop has sold all the time");
+    assert!((6..=8).contains(&world.counts.copies), "no shard gets a second snapshot");
 }
 
 /// The bytes that a pod gets until it has caught up over a link of this rate, and the time that it takes.
 fn catch_up(scenario: &Scenario, rate: u64) -> (usize, u64) {
-    let mut world = after_an_absence(Scenario { backlog_bytes_max: Some(BACKLOG_BYTES_MAX), ..scenario.clone() });
+    let mut world =
+        after_an_absence(Scenario { backlog_bytes_max: Some(BACKLOG_BYTES_MAX), ..scenario.clone() });
     world.net.conditions.rates = vec![None, None, Some(rate)];
     let (before, overflows) = (world.net.sent_bytes[AWAY], world.counts.overflows);
     world.start(AWAY);

@@ -35,6 +35,9 @@ const LOOK_US: u64 = 200_000;
 const READ_WITHIN_US: u64 = 40_000_000;
 /// The time for the checks of backups and trims, which read the whole ledger many times in a row.
 const BACK_UP_WITHIN_US: u64 = 2 * READ_WITHIN_US;
+/// Distance and thin links add the time for so many requests and bytes. Readers use tiny pages, one after the other.
+const READ_ROUND_TRIPS: u64 = 5_000;
+const READ_BYTES: usize = 10 << 20;
 /// How far an entry's time may be ahead of the true time. A pod extrapolates a peer's clock reading for up to
 /// ten seconds, with its own clock, which may run at twice the true rate.
 const AHEAD_MS_MAX: u64 = 10_000;
@@ -150,7 +153,8 @@ impl World {
         self.await_readers(READ_WITHIN_US)
     }
 
-    fn await_readers(&mut self, within_us: u64) -> Result<(), String> {
+    fn await_readers(&mut self, near_within_us: u64) -> Result<(), String> {
+        let within_us = near_within_us + self.scenario.conditions.time_us(READ_ROUND_TRIPS, READ_BYTES);
         until(self, self.now_us + within_us, |world| world.readers.are_done())?;
         if !self.readers.are_done() {
             let seconds = within_us / 1_000_000;

@@ -117,7 +117,8 @@ impl Net {
         let mut passed_us = now_us;
         if let Some(Some(rate)) = self.conditions.rates.get(pair.to) {
             let sharing = self.links.iter().skip(pair.to).step_by(self.pods);
-            passed_us = sharing.map(|link| link.passed_us).fold(now_us, u64::max) + bytes as u64 * 1_000_000 / rate;
+            passed_us =
+                sharing.map(|link| link.passed_us).fold(now_us, u64::max) + bytes as u64 * 1_000_000 / rate;
         }
         let one_way_us = self.conditions.one_way_us(pair);
         let link = self.link(pair);

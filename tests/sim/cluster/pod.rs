@@ -131,6 +131,7 @@ pub struct Pod {
     /// The real CPU time spent in rounds. It is measured only if a test sets `Some`, because measuring costs
     /// a quarter of a seed's time.
     pub cpu: Option<std::time::Duration>,
+    catch_up_bytes_max: (usize, usize),
     node: Option<Node>,
     inbox: VecDeque<Input>,
     /// Frames that the pod sent to itself. The next round handles them first, in order.
@@ -179,6 +180,7 @@ impl Pod {
             stage_at_us: None,
             rounds: 0,
             cpu: None,
+            catch_up_bytes_max: (0, 0),
             node: None,
             inbox: VecDeque::new(),
             own: VecDeque::new(),
@@ -204,6 +206,7 @@ impl Pod {
         self.disk.sync();
         self.clock = Clock::start(now_us, rng);
         self.life += 1;
+        self.catch_up_bytes_max = adapter::catch_up_bytes_max(scenario);
         if self.lost {
             self.state = State::Waiting;
             return;
@@ -353,6 +356,10 @@ impl Pod {
             node.step(now, Input::Written(position));
         }
         node.tick(now);
+        // A pod enforces these limits when its timers are due, so it may exceed them by what it has done since.
+        let ((retained, walks), (retained_max, walks_max)) = (node.catch_up_bytes(), self.catch_up_bytes_max);
+        assert!(retained <= 2 * retained_max, "{} keeps {retained} bytes of entries for its peers", self.id);
+        assert!(walks <= 2 * walks_max, "{} takes {walks} bytes for the snapshots that it sends", self.id);
         let round = node.end_round(now);
         let is_allowed = Formats::of(self.mark)
             .zip(round.commit.as_ref())

@@ -4,11 +4,10 @@
 use crate::adapter::{ClientId, Input, Outcome, Request};
 use crate::net::Pair;
 use crate::run::until;
-use crate::scenario::{LONG_LOG, Replication, Scenario};
+use crate::scenario::{LONG_LOG, NEVER_US, QUIET_AFTER_US, Replication, Scenario};
 use crate::setting::talks;
 use crate::wide::Traffic;
 use crate::world::World;
-use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::Op;
 use kassa_protocols::ids::OpId;
@@ -33,17 +32,17 @@ const DEAD_US: u64 = 100_000;
 const HUNG_US: u64 = 350_000;
 
 /// A cluster that has users, and has been idle for some seconds.
-fn idle(pods: usize, seed: u64, founding_level: Level) -> World {
-    idle_with_shards(pods, SHARDS, seed, founding_level)
+fn idle(pods: usize, seed: u64) -> World {
+    idle_with(pods, SHARDS, seed, QUIET_AFTER_US)
 }
 
-fn idle_with_shards(pods: usize, shards: u16, seed: u64, founding_level: Level) -> World {
+fn idle_with(pods: usize, shards: u16, seed: u64, quiet_after_us: u64) -> World {
     let scenario = Scenario {
         pods,
         formed: pods,
         payment_pods: pods,
         stock_pods: pods,
-        founding_level,
+        quiet_after_us,
         shards,
         clients: 0,
         operations: 0,
@@ -102,12 +101,12 @@ fn traffic(world: &mut World) -> (u64, Vec<String>) {
 #[test]
 fn idle_shards_have_no_heartbeats_before_and_after_work() {
     for pods in [3, 9] {
-        let (of_level_1, _) = traffic(&mut idle(pods, 1, Level::FIRST));
-        let mut world = idle(pods, 1, Level::HIGHEST);
+        let (awake, _) = traffic(&mut idle_with(pods, SHARDS, 1, NEVER_US));
+        let mut world = idle(pods, 1);
         for _ in 0..2 {
             let (frames, kinds) = traffic(&mut world);
             assert!(!kinds.iter().any(|kind| kind.ends_with("Heartbeat")), "{pods} pods: {kinds:?}");
-            assert!(frames * 8 < of_level_1, "{pods} pods send {frames} frames, and {of_level_1} at level 1");
+            assert!(frames * 8 < awake, "{pods} pods send {frames} frames, and {awake} with heartbeats");
             assert!(ask(&mut world, 1, top_ups()) < 30_000, "a quiet shard answers as fast as any");
             run(&mut world, 2 * SECOND_US);
         }
@@ -118,7 +117,7 @@ fn idle_shards_have_no_heartbeats_before_and_after_work() {
 #[test]
 fn twelve_pods_send_few_frames_under_a_light_load() {
     const FRAMES_MAX: u64 = 750;
-    let (mut world, n, price) = (idle_with_shards(12, 24, 1, Level::HIGHEST), 288, Money::whole(1));
+    let (mut world, n, price) = (idle_with(12, 24, 1, QUIET_AFTER_US), 288, Money::whole(1));
     ask(&mut world, 0, vec![Op::LoadItems { n, stock: 1_000, price }]);
     ask(&mut world, 0, vec![Op::LoadUsers { n, credit: Money::whole(1_000) }]);
     ask(&mut world, 0, vec![Op::LoadOrders { n, n_items: n, n_users: n, item_price: price }]);
@@ -143,7 +142,7 @@ fn twelve_pods_send_few_frames_under_a_light_load() {
 fn assert_replaced_within(limit_us: u64, end: impl Fn(&mut World, usize)) {
     for pods in [3, 7] {
         for gone in 0..pods {
-            let mut world = idle(pods, gone as u64, Level::HIGHEST);
+            let mut world = idle(pods, gone as u64);
             end(&mut world, gone);
             let took_us = ask(&mut world, (gone + 1) % pods, top_ups());
             assert!(took_us < limit_us, "without pod {gone} of {pods}, a request took {took_us} µs");
@@ -164,7 +163,7 @@ fn the_hung_leader_of_a_quiet_shard_costs_one_time_out() {
 /// Twelve pods are more than a pod pings on an ordinary beat.
 #[test]
 fn a_waiting_client_makes_a_pod_ping_all_its_peers() {
-    let mut world = idle(12, 1, Level::HIGHEST);
+    let mut world = idle(12, 1);
     world.pods[1..].iter_mut().for_each(|pod| pod.paused_until_us = 100 * SECOND_US);
     world.traffic = Some(Traffic::default());
     send(&mut world, 0, top_ups());
@@ -177,7 +176,7 @@ fn a_waiting_client_makes_a_pod_ping_all_its_peers() {
 #[test]
 fn a_hung_leader_among_twelve_pods_costs_one_time_out() {
     for hung in [7, 11] {
-        let mut world = idle(12, hung as u64, Level::HIGHEST);
+        let mut world = idle(12, hung as u64);
         world.pods[hung].paused_until_us = 100 * SECOND_US;
         let took_us = ask(&mut world, (hung + 1) % 12, top_ups());
         println!("without pod {hung}, a request took {took_us} µs");
@@ -190,7 +189,7 @@ fn a_hung_leader_among_twelve_pods_costs_one_time_out() {
 #[test]
 fn a_pod_without_a_replica_has_a_hung_leader_replaced() {
     for user in 0..4 {
-        let mut world = idle(7, user, Level::HIGHEST);
+        let mut world = idle(7, user);
         let no = shard_of(user.to_string().as_bytes(), SHARDS).0;
         let mut shards = world.pods.iter().flat_map(|pod| pod.status().expect("it runs").shards);
         let shard = shards.find(|it| it.module == "payment" && it.shard == no).expect("some pod has it");
@@ -204,7 +203,7 @@ fn a_pod_without_a_replica_has_a_hung_leader_replaced() {
 
 #[test]
 fn a_hung_leader_is_replaced_though_nobody_asks() {
-    let mut world = idle(3, 1, Level::HIGHEST);
+    let mut world = idle(3, 1);
     world.pods[0].paused_until_us = 100 * SECOND_US;
     run(&mut world, 3 * SECOND_US);
     let shards = world.pods[1].status().expect("it runs").shards;
@@ -215,7 +214,7 @@ fn a_hung_leader_is_replaced_though_nobody_asks() {
 /// dead one.
 #[test]
 fn a_follower_that_wakes_keeps_its_leader() {
-    let mut world = idle(3, 1, Level::HIGHEST);
+    let mut world = idle(3, 1);
     let led_by_0 = |world: &World| -> BTreeSet<_> {
         let shards = world.pods[1].status().expect("it runs").shards.into_iter();
         shards.filter(|shard| shard.leader == Some(0)).map(|shard| (shard.module, shard.shard)).collect()
@@ -234,7 +233,7 @@ fn a_follower_that_wakes_keeps_its_leader() {
 /// The leader may go quiet before it looks for a successor. Its followers hear of the stop, and wake it.
 #[test]
 fn a_pod_that_is_told_to_stop_while_it_renews_the_quiet_hands_over() {
-    let mut world = idle(3, 1, Level::HIGHEST);
+    let mut world = idle(3, 1);
     let beats = |world: &World| world.pods[0].clock.read(world.now_us).0 / RENEW_US;
     let asks_for_quiet = |world: &World| {
         world.traffic.as_ref().is_some_and(|it| it.kinds.keys().any(|kind| kind.ends_with("Quiet")))

@@ -148,7 +148,9 @@ impl World {
     /// The time after `span_us`, plus what the lasting conditions may add to a recovery.
     fn after_us(&self, span_us: u64) -> u64 {
         let bytes = self.pods.iter().map(|pod| pod.disk.bytes()).max().unwrap_or(0);
-        self.now_us + span_us + self.scenario.conditions.time_us(RECOVERY_ROUND_TRIPS, RECOVERY_COPIES * bytes)
+        self.now_us
+            + span_us
+            + self.scenario.conditions.time_us(RECOVERY_ROUND_TRIPS, RECOVERY_COPIES * bytes)
     }
 
     fn requests_end_by_us(&self) -> u64 {

@@ -24,7 +24,9 @@ pub const LONG_LOG: usize = 4 << 20;
 /// A shard keeps so few bytes of its log that a replica needs a snapshot after one second away.
 const SHORT_HISTORY: usize = 1_536;
 /// How long a real pod's shard is idle before it stops its heartbeats.
-const QUIET_AFTER_US: u64 = 500_000;
+pub const QUIET_AFTER_US: u64 = 500_000;
+/// Longer than any run.
+pub const NEVER_US: u64 = 1 << 50;
 /// The faults of a seed last at least this long.
 const FAULTS_END_US_MIN: u64 = 4_000_000;
 /// How long the real nginx waits for a pod before it tries another.

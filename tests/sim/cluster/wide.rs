@@ -2,10 +2,9 @@
 
 use crate::adapter::{ClientId, Input, Message, Outcome, Request};
 use crate::faults::Fault;
-use crate::scenario::{Replication, Scenario};
+use crate::scenario::{NEVER_US, QUIET_AFTER_US, Replication, Scenario};
 use crate::setting::cases;
 use crate::world::World;
-use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::Op;
 use kassa_protocols::ids::OpId;
@@ -101,9 +100,9 @@ struct Cost {
 }
 
 /// Returns an idle cluster, and its traffic during one second.
-fn idle(pods: usize, founding_level: Level) -> (World, Traffic) {
+fn idle(pods: usize, quiet_after_us: u64) -> (World, Traffic) {
     let scenario = Scenario {
-        founding_level,
+        quiet_after_us,
         pods,
         formed: pods,
         payment_pods: pods,
@@ -124,7 +123,7 @@ fn idle(pods: usize, founding_level: Level) -> (World, Traffic) {
 }
 
 fn measure(pods: usize) -> Cost {
-    let ((_, idle), (world, rest)) = (idle(pods, Level::FIRST), idle(pods, Level::HIGHEST));
+    let ((_, idle), (world, rest)) = (idle(pods, NEVER_US), idle(pods, QUIET_AFTER_US));
     let mut shop = Shop { world, asked: 0 };
     let n = 100 * pods as u64;
     shop.done(Op::LoadItems { n, stock: 1_000_000, price: Money::whole(1) });

@@ -154,11 +154,17 @@ impl World {
         let mut world = Self {
             now_us: 0,
             pods,
-            net: Net::new(scenario.pods, scenario.delay, scenario.backlog_bytes_max, scenario.conditions.clone()),
+            net: Net::new(
+                scenario.pods,
+                scenario.delay,
+                scenario.backlog_bytes_max,
+                scenario.conditions.clone(),
+            ),
             clients: Clients::new(&scenario, &mut rng),
             readers: Readers::new(apart),
             seen: Rc::default(),
-            weather: Weather::new(&faults).slowed_by(scenario.conditions.time_us(RECOVERY_ROUND_TRIPS, RECOVERY_BYTES)),
+            weather: Weather::new(&faults)
+                .slowed_by(scenario.conditions.time_us(RECOVERY_ROUND_TRIPS, RECOVERY_BYTES)),
             counts: Counts::default(),
             replicas: Replicas::default(),
             operators: 0,

@@ -3,15 +3,13 @@
 //! data again.
 
 use super::DiskRegistry;
-use crate::io::message::{Message, Part};
+use crate::io::message::Message;
 use crate::io::{RoundBuffer, Routes};
 use crate::shards::Shards;
-use bytes::Bytes;
 use kassa_contract::status::{DiskStatus, Refill};
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
-use kassa_protocols::{eventual, paxos};
 use kassa_shop::cluster::Command;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,27 +67,12 @@ impl Refills {
     }
 
     /// Adds the records and bytes in a message to the progress of this pod's refill.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the other messages bring no data")]
     pub fn count(&mut self, message: &Message, shards: &Shards) {
-        let change = |(key, value): &(Bytes, Option<Bytes>)| key.len() + value.as_ref().map_or(0, Bytes::len);
-        let (records, bytes) = match message {
-            _ if !self.is_refilling(shards) => return,
-            Message::Copy(Part { records, .. }) => (records.len(), records.iter().map(change).sum()),
-            Message::Paxos { message: paxos::Message::Chosen { entries, .. }, .. } => {
-                (entries.len(), entries.iter().map(paxos::Entry::weight_bytes).sum())
-            }
-            Message::Paxos { message: paxos::Message::Accept { entry, .. }, .. } => (1, entry.weight_bytes()),
-            Message::Order { message: eventual::Message::Contents { sets, .. }, .. } => {
-                (sets.len(), sets.iter().map(|(entity, set)| entity.len() + set.len()).sum())
-            }
-            Message::Order { message: eventual::Message::Update { sets, .. }, .. } => {
-                let items = sets.iter().flat_map(|(_, items)| items);
-                items.fold((0, 0), |(records, bytes), item| (records + 1, bytes + item.body.len()))
-            }
-            _ => return,
-        };
-        self.records += records as u64;
-        self.bytes += bytes as u64;
+        if self.is_refilling(shards) {
+            let (records, bytes) = message.data();
+            self.records += records as u64;
+            self.bytes += bytes as u64;
+        }
     }
 
     /// Stores another pod's progress. `None` resets it, when that pod gets a new disk.

@@ -8,7 +8,6 @@
 //! the service withdraws the queued commands that their senders will repeat. So the queue holds about a second of input.
 
 mod admission;
-mod discard;
 mod entry;
 mod replicated;
 mod service;
@@ -21,7 +20,6 @@ pub use service::{Requester, Service, Waiter};
 use crate::config::{Protocol, Setup};
 use crate::io::message::{Message, Record};
 use crate::io::{Counts, Effects};
-use discard::Chunks;
 use entry::one_entry;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
@@ -107,10 +105,6 @@ pub struct Group<M: Machine, T> {
     coverage: Coverage,
     /// The messages and log records that this shard has produced, and that the pod has not collected yet.
     out: Effects,
-    /// Which snapshot chunks are stored. This matters only until the replica applies its first entry.
-    chunks: Chunks,
-    /// Roughly how many bytes of an interrupted snapshot are deleted at a time.
-    discard_bytes_max: usize,
     /// The accepted but unapplied commands, for reads that do not go through the leader.
     tail: Tail<M::Command>,
 }
@@ -149,7 +143,6 @@ impl<M: Machine, T> Group<M, T> {
             quiet_after: config.timing.quiet_after,
             ..usual
         };
-        let discard_bytes_max = config.limits.copy_part_bytes;
         let config = paxos::Config {
             shard,
             me: Member { pod: config.me, disk: replica },
@@ -161,9 +154,13 @@ impl<M: Machine, T> Group<M, T> {
             timing,
             history_bytes_max: config.limits.history_bytes_max,
         };
-        let state = State::new(shard, M::WATCHED, Arc::clone(tables));
-        // A replica that has applied nothing may hold a partial snapshot, which must not be loaded.
+        let mut state = State::new(shard, M::WATCHED, Arc::clone(tables));
+        // Releases up to 0.10.0 wrote a snapshot straight into a replica that had applied nothing. Such a replica may hold a
+        // partial snapshot, so it switches to an empty copy.
         let is_whole = durable.applied > 0;
+        if !is_whole && !tables.scan(shard, &[], Some(META), 1).is_empty() {
+            state.replace(state.staged());
+        }
         // For the cluster group, the caller has already loaded `machine` from the tables, to learn which pods hold the group.
         let must_rebuild = is_whole && shard != Shard::CLUSTER;
         let saved = if must_rebuild { Saved::load(&mut machine, &state) } else { Saved::default() };
@@ -186,8 +183,6 @@ impl<M: Machine, T> Group<M, T> {
             snapshots_wanted: Vec::new(),
             coverage,
             out: Effects::default(),
-            chunks: Chunks::Unknown,
-            discard_bytes_max,
             tail: Tail::new(),
         }
     }
@@ -249,10 +244,6 @@ impl<M: Machine, T> Group<M, T> {
     }
 
     fn apply(&mut self, index: u64, entry: &paxos::Entry) {
-        if index == 1 {
-            // The replica catches up from the start of the log, so a partial snapshot is not needed.
-            while !self.discard_chunks() {}
-        }
         let paxos::Body::Commands(commands) = &entry.body else { return };
         self.state.time = entry.time;
         let mut emitted = Vec::new();
@@ -373,19 +364,16 @@ impl<M: Machine, T> Replicated for Group<M, T> {
             // never become a member.
             self.handle_promise(now, from, ballot);
         }
-        if !self.must_discard_before(&message) {
-            self.replica.handle(now, from, message);
-            self.drain();
-        }
+        self.replica.handle(now, from, message);
+        self.drain();
         !is_routine || self.has_output() || standing(&self.replica) != before
     }
 
     fn next_wakeup(&self) -> Time {
-        if self.is_discarding() { Time(0) } else { self.replica.next_wakeup() }
+        self.replica.next_wakeup()
     }
 
     fn tick(&mut self, now: Time) {
-        self.tick_discard(now);
         self.replica.tick(now);
         self.drain();
     }

@@ -1,13 +1,15 @@
 //! What the pod does with every replicated shard, whichever module it belongs to.
 
-use crate::io::{Counts, Effects};
+use crate::io::window::Turn;
+use crate::io::{Counts, Effects, RoundBuffer};
 use bytes::Bytes;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
 use kassa_protocols::members::{Members, Presence, Reconfiguration};
-use kassa_protocols::paxos::{self, Replica};
-use kassa_protocols::tables::{Change, Difference, State};
+use kassa_protocols::paxos::{self, Replica, Unsent};
+use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::Time;
 use kassa_shop::plan::Holding;
+use smallvec::SmallVec;
 
 /// A replica that lacks at most this many entries counts as caught up, since one round trip brings them.
 const LAG_MAX: u64 = 64;
@@ -63,6 +65,33 @@ pub trait Replicated: Snapshots {
     fn step(&mut self, step: &dyn Fn(&mut Replica)) {
         step(self.replica_mut());
         self.drain();
+    }
+
+    /// Sends the entries that peers have yet to get. Proposals leave at once if the link has room, and all else waits its turn.
+    fn send_entries(&mut self, now: Time, out: &mut RoundBuffer) {
+        let unsent: SmallVec<(PodId, Unsent), 4> = self.replica().unsent().collect();
+        for (peer, kind) in unsent {
+            match out.window(peer) {
+                Some(window) if kind == Unsent::Proposed && window.admits_proposals() => {
+                    let bytes_max = window.room_for_writes();
+                    self.take_turn(now, peer, bytes_max, out);
+                }
+                Some(window) => window.wait(entries_turn(self.shard(), kind)),
+                None => {}
+            }
+        }
+    }
+
+    /// Sends a peer entries until they reach `bytes_max`. If more are left, they wait for another turn.
+    fn take_turn(&mut self, now: Time, peer: PodId, bytes_max: usize, out: &mut RoundBuffer) {
+        self.replica_mut().send_entries(now, peer, bytes_max);
+        self.drain();
+        out.take(self.out());
+        if let Some((_, kind)) = self.replica().unsent().find(|(to, _)| *to == peer)
+            && let Some(window) = out.window(peer)
+        {
+            window.wait(entries_turn(self.shard(), kind));
+        }
     }
 
     /// Handles the news that the peer `from` has promised the ballot `promised`, perhaps to a candidate that has died since. If
@@ -144,6 +173,13 @@ pub trait Replicated: Snapshots {
     }
 }
 
+const fn entries_turn(shard: Shard, kind: Unsent) -> Turn {
+    match kind {
+        Unsent::Proposed => Turn::Proposals(shard),
+        Unsent::Chosen => Turn::Entries(shard),
+    }
+}
+
 /// Operations on all of a group's records at once, for checkpoints and snapshots.
 pub trait Snapshots {
     /// Writes the deferred state to the shard's records. That is the state which commands change only in memory, such as open
@@ -153,18 +189,9 @@ pub trait Snapshots {
     /// All records in key order, including those that [`Self::save_deferred`] has yet to write.
     fn records(&self) -> Vec<(Bytes, Bytes)>;
 
-    /// Whether a snapshot's chunks can be written as they arrive. That is safe while the replica has applied nothing, since
-    /// nothing reads its records yet.
-    fn takes_chunks(&self) -> bool;
-
-    /// Writes a chunk of a snapshot. The `first` chunk starts by deleting the remains of an earlier snapshot. Returns `false` if
-    /// that deletion needs more rounds. The snapshot must then be sent again later.
-    fn take_chunk(&mut self, first: bool, records: Vec<Change>) -> bool;
-
-    /// Installs a complete snapshot if it is ahead of this replica, and returns whether it was. `difference` has the records in
-    /// which the snapshot differs from this replica, or is `None` if the chunks were written as they arrived. The caller must
-    /// then checkpoint the shard, so that records and log position reach the disk together.
-    fn install(&mut self, now: Time, difference: Option<Difference>, position: paxos::Durable) -> bool;
+    /// Installs the complete snapshot in `staged` if it is ahead of this replica, and returns whether it was. The caller must
+    /// then checkpoint the shard in this round, which switches the disk to the staged copy and its log position together.
+    fn install(&mut self, now: Time, staged: State, position: paxos::Durable) -> bool;
 
     /// Returns the table writes that checkpoint the shard's current state. `position` is that of this round's record in the pod's
     /// log.

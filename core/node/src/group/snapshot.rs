@@ -4,13 +4,14 @@
 //! cover the replica's promise, or entries that are accepted but not chosen. Those are logged again, so that all older log
 //! records can be cut.
 
-use super::{Chunks, Coverage, Group, META, Meta, Replicated, Snapshots};
+use super::{Coverage, Group, META, Meta, Replicated, Snapshots};
+use crate::SWITCH;
 use crate::io::message::Record;
 use bytes::Bytes;
-use kassa_protocols::ids::Shard;
 use kassa_protocols::paxos;
-use kassa_protocols::tables::{Change, Difference, overlay};
+use kassa_protocols::tables::{Change, State, overlay};
 use kassa_protocols::time::Time;
+use kassa_shop::keys::Expiry;
 use kassa_shop::machine::{Machine, Saved, encode};
 
 impl<M: Machine, T> Snapshots for Group<M, T> {
@@ -22,33 +23,13 @@ impl<M: Machine, T> Snapshots for Group<M, T> {
         overlay(self.state.scan(&[]), self.saved.changes(&self.machine.deferred()))
     }
 
-    fn takes_chunks(&self) -> bool {
-        // A starting pod reads the cluster group's records to learn which shards it holds, so they must never be partial.
-        self.replica.applied() == 0 && self.shard != Shard::CLUSTER
-    }
-
-    fn take_chunk(&mut self, first: bool, records: Vec<Change>) -> bool {
-        if first && self.discard_chunks() {
-            self.chunks = Chunks::Arriving;
-        }
-        if self.chunks != Chunks::Arriving {
-            return false;
-        }
-        for (key, stored) in records {
-            self.state.install(key, stored);
-        }
-        true
-    }
-
-    fn install(&mut self, now: Time, difference: Option<Difference>, position: paxos::Durable) -> bool {
+    fn install(&mut self, now: Time, staged: State, position: paxos::Durable) -> bool {
         let ahead = self.replica.install(now, position);
-        if let Some(difference) = difference.filter(|_| ahead) {
-            for (key, stored) in difference.finish(&self.state).filter(|(key, _)| key != META) {
-                self.state.install(key, stored);
-            }
-        }
         if ahead {
+            self.state.replace(staged);
             self.saved = Saved::load(&mut self.machine, &self.state);
+            // The sender may still have had idempotency keys that this replica had deleted.
+            self.expiry = Expiry::default();
         }
         self.drain();
         ahead
@@ -65,9 +46,12 @@ impl<M: Machine, T> Snapshots for Group<M, T> {
         self.expiry.delete_expired(&self.state, self.replica.time(), &mut changes);
         let meta =
             Meta { position, replica: self.replica.member().disk, durable, expiry: self.expiry.clone() };
+        let switch = self.state.stored_as().is_staged().then_some(SWITCH);
+        self.state.switched();
         // `changes` has no spare capacity, so `push` alone would double its allocation for one more element.
-        changes.reserve_exact(1);
+        changes.reserve_exact(1 + usize::from(switch.is_some()));
         changes.push((Bytes::from_static(META), Some(encode(&meta))));
+        changes.extend(switch);
         self.coverage = Coverage::at(position);
         changes
     }

@@ -101,6 +101,8 @@ pub struct FailureDetector {
     uneven_until: Time,
     /// The pods that hold payment or stock, and not both.
     only_module: BTreeMap<PodId, Module>,
+    /// The latencies that this pod's pings report.
+    reported: Vec<(PodId, Span)>,
 }
 
 #[derive(Debug, Default)]
@@ -356,7 +358,7 @@ impl FailureDetector {
             .map(|&(pod, wait)| (std::cmp::Reverse(self.peers[&pod].asked_at), pod, wait))
             .collect();
         by_age.sort_unstable();
-        let newest: Vec<_> = by_age.iter().take(SAMPLES_MAX).map(|&(_, pod, wait)| (pod, wait)).collect();
+        self.reported = by_age.iter().take(SAMPLES_MAX).map(|&(_, pod, wait)| (pod, wait)).collect();
         let duty = self.duty(self.me);
         let was_close = std::mem::replace(&mut self.was_close, watch == Watch::Close);
         let pinged_max = match watch {
@@ -376,8 +378,13 @@ impl FailureDetector {
         for (&pod, peer) in due.into_iter().take(pinged_max) {
             let sent = *peer.asked.get_or_insert(now);
             (peer.asked_at, peer.again_at) = (now, now + FRESH);
-            out.send_before_sync(pod, Message::Ping { sent, waits: newest.clone(), duty });
+            out.send_before_sync(pod, Message::Ping { sent, waits: self.reported.clone(), duty });
         }
+    }
+
+    /// A ping beside those of the heartbeat timer. Its answer is not measured here.
+    pub fn ping(&self, sent: Time) -> Message {
+        Message::Ping { sent, waits: self.reported.clone(), duty: self.duty(self.me) }
     }
 
     /// For how long a peer's measurements are valid.
@@ -464,6 +471,8 @@ fn median(spans: impl Iterator<Item = Span>) -> Option<Span> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::Limits;
+    use crate::io::window::Window;
 
     const BEAT: Span = Span::from_millis(50);
     const FAST: Span = Span::from_millis(1);
@@ -594,7 +603,7 @@ mod tests {
     fn a_question_whose_answer_was_lost_is_asked_again() {
         let (mut detector, mut now) = of(2);
         let mut out = RoundBuffer::new(PodId(0));
-        out.link(PodId(1), true);
+        out.link(PodId(1), Some(Window::new(now, &Limits::default())));
         let mut asks = |detector: &mut FailureDetector, now: Time| {
             detector.tick(now, Watch::Close, &mut out);
             let messages = out.drain().early.into_iter().flat_map(|(_, messages)| messages);
@@ -620,7 +629,7 @@ mod tests {
     fn routine_pings_reach_the_next_pod_on_each_beat_and_the_others_in_turn() {
         let (mut detector, mut now) = of(12);
         let mut out = RoundBuffer::new(PodId(0));
-        (1..12).for_each(|pod| out.link(PodId(pod), true));
+        (1..12).for_each(|pod| out.link(PodId(pod), Some(Window::new(now, &Limits::default()))));
         let pinged = [(); 6].map(|()| {
             now = now + BEAT;
             detector.tick(now, Watch::Routine, &mut out);

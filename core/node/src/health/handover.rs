@@ -4,6 +4,18 @@ use super::failure_detector::FailureDetector;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_protocols::ids::PodId;
+use kassa_protocols::time::Span;
+
+/// Healthy pods that are near each other need tens of milliseconds for all handovers.
+const NEAR_WITHIN: Span = Span::from_millis(1_000);
+/// The round trips that a handover may take beyond that: to bring the successor up to date, and for its election.
+const ROUND_TRIPS: u64 = 6;
+
+/// How long the handovers of a stopping pod may take.
+pub fn time_needed(detector: &FailureDetector) -> Span {
+    let round_trip = detector.slowest_answers().map(|(_, answer)| answer.0).max().unwrap_or(0);
+    Span(NEAR_WITHIN.0 + ROUND_TRIPS * round_trip)
+}
 
 /// Tells each replica who is to lead its shard.
 ///

@@ -11,8 +11,8 @@ use super::failure_detector::{FailureDetector, Watch};
 use crate::Input;
 use crate::io::RoundBuffer;
 use crate::io::message::Message;
+use crate::io::window::Window;
 use crate::shards::Shards;
-use kassa_contract::level::Level;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::{Span, Time};
 
@@ -65,8 +65,15 @@ impl Quiescence {
     }
 
     /// Lets a resting pod skip its shards until `next_wakeup`, when their next timer is due. Called at the end of a round.
-    pub fn fall_asleep(&mut self, now: Time, shards: &Shards, next_wakeup: impl FnOnce() -> Time) {
-        let may_sleep = self.is_resting && shards.are_quiet();
+    pub fn fall_asleep(
+        &mut self,
+        now: Time,
+        shards: &Shards,
+        out: &RoundBuffer,
+        next_wakeup: impl FnOnce() -> Time,
+    ) {
+        let may_sleep =
+            self.is_resting && shards.are_quiet() && !out.windows().values().any(Window::has_turns);
         self.asleep_until = may_sleep.then(|| next_wakeup().min(now + SLEEP_MAX));
     }
 
@@ -111,9 +118,6 @@ impl Quiescence {
         out: &mut RoundBuffer,
         peers: impl FnOnce(&Shards, &RoundBuffer) -> Vec<PodId>,
     ) {
-        if shards.level() < Level::QUIET {
-            return;
-        }
         let silent = detector.find_silent(now);
         if self.is_asleep(now) && detector.is_settled() {
             return;

@@ -1,8 +1,10 @@
-//! Stretches time-outs while disks are slow, so that shards keep their leaders.
+//! Stretches time-outs while disks are slow or peers are distant, so that shards keep their leaders.
 //!
 //! An election helps only if a majority with fast disks can take over. So a replica's election time-out grows if its own disk is
 //! slow, or if its shard has no majority without a slow peer. A fast majority keeps the configured time-out, and replaces a slow
 //! or hung leader as soon as ever.
+//!
+//! Each replica is also told the round trip to each distant peer. It waits that much longer for the answers of that peer alone.
 //!
 //! Only syncs that have ended and pings that were answered count. Otherwise a disk that hangs would extend its own time-out.
 
@@ -18,12 +20,17 @@ use smallvec::SmallVec;
 /// With a delay of this length, an election takes so long that purchases fail.
 const ELECTIONS_SLOW_FROM: Span = Span::from_millis(400);
 
+/// A peer that answers sooner than this is near. The configured intervals allow for such answers.
+const DISTANT_FROM: Span = Span::from_millis(25);
+
 #[derive(Default)]
 pub struct Timeouts {
     adjust_at: Time,
     /// Whether any replica may have more than the configured time-out.
     are_stretched: bool,
     are_elections_slow: bool,
+    /// Whether the replicas were told of any distant peer.
+    has_distant_peers: bool,
 }
 
 impl Timeouts {
@@ -37,7 +44,7 @@ impl Timeouts {
         self.are_elections_slow
     }
 
-    /// Fits each replica's election time-out to the current speed of the disks.
+    /// Fits each replica's election time-out to the current speed of the disks and links.
     pub fn adjust(
         &mut self,
         now: Time,
@@ -47,6 +54,7 @@ impl Timeouts {
         shards: &mut Shards,
     ) {
         self.adjust_at = now + timing.heartbeat;
+        self.tell_round_trips(detector, shards);
         let own = syncs.longest(now);
         let longest = detector.slowest_answers().map(|(_, answer)| answer).fold(own, Span::max);
         let were_stretched =
@@ -59,6 +67,16 @@ impl Timeouts {
             let delay = majority_delay(replica, detector).unwrap_or_default().max(own);
             replica.set_election_timeout_min(now, timeout_for(delay));
             self.are_elections_slow |= delay >= ELECTIONS_SLOW_FROM;
+        }
+    }
+
+    fn tell_round_trips(&mut self, detector: &FailureDetector, shards: &mut Shards) {
+        let distant: SmallVec<(PodId, Span), 8> =
+            detector.slowest_answers().filter(|(_, answer)| *answer >= DISTANT_FROM).collect();
+        if std::mem::replace(&mut self.has_distant_peers, !distant.is_empty()) || self.has_distant_peers {
+            shards.set_round_trips(|pod| {
+                distant.iter().find(|(of, _)| *of == pod).map_or(Span(0), |(_, it)| *it)
+            });
         }
     }
 }

@@ -19,7 +19,7 @@ pub trait Batched: Sized {
     fn weight(&self) -> usize;
     /// Wraps this request or answer in a message of its own. `shard` is the stock shard that is asked, or that answers.
     fn alone(self, shard: ShardNo) -> Message;
-    /// Wraps several requests or answers in one message. Such a message may be sent only from cluster level 3 on.
+    /// Wraps several requests or answers in one message.
     fn together(batch: Vec<(ShardNo, Self)>) -> Message;
 }
 
@@ -55,10 +55,10 @@ impl<T: Batched> Batches<T> {
         pop_or_rewind(&mut self.local)
     }
 
-    /// Turns everything for other pods into messages. Without `may_batch`, each request or answer gets a message of its own.
-    pub fn send(&mut self, may_batch: bool, mut send: impl FnMut(PodId, Message)) {
+    /// Turns everything for other pods into messages.
+    pub fn send(&mut self, mut send: impl FnMut(PodId, Message)) {
         for (&to, gathered) in &mut self.remote {
-            while may_batch && gathered.len() > 1 {
+            while gathered.len() > 1 {
                 let mut weight = 0;
                 let last = gathered.iter().position(|(_, element)| {
                     weight += element.weight().max(1);

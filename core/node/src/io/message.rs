@@ -59,7 +59,7 @@ pub enum Message {
     /// The answer to `Read`.
     ReadAnswer { id: CallId, shown: Box<Shown> },
     /// Any pod → any pod: asks for a `Pong` after the receiver's current fsync. Carries the sender's time, the latencies that it
-    /// has measured, and whether it is drained or stopping.
+    /// has measured, and whether it is drained or stopping. In a [marker](super::window), `sent` is a position on the link.
     Ping { sent: Time, waits: Vec<(PodId, Span)>, duty: Duty },
     /// The answer to `Ping`, with the ping's `sent`.
     Pong(Time),
@@ -82,8 +82,8 @@ pub enum Message {
     Failed(String),
     /// A leader → the pods without a replica of its shard: the sender now leads this shard.
     Leads(Shard),
-    /// Any pod → any pod, first in each frame: the sender's wall clock, and the latest ledger time that it knows. This variant
-    /// and all later ones are sent only from cluster level 2 on.
+    /// Any pod → any pod, first in each bundle: the sender's wall clock, and the latest ledger time that it knows. It is sent only
+    /// from cluster level 2 on.
     Clock { wall: Option<LedgerTime>, latest: LedgerTime },
     /// A `Reserve` that names its cart or order.
     ReserveFor { shard: ShardNo, txn: TxnId, lines: Units, wait: bool, watermark: TxnId, purpose: Purpose },
@@ -94,8 +94,7 @@ pub enum Message {
     /// Any pod → any pod: the named pod does not answer pings. Until it does, the receiver's idle shards keep up their
     /// heartbeats, so that they notice a dead leader.
     Silent(PodId),
-    /// Follower → leader: the Paxos `Accepted` messages of several shards. This variant and all later ones are sent only from
-    /// cluster level 3 on.
+    /// Follower → leader: the Paxos `Accepted` messages of several shards.
     Acks(Vec<Ack>),
     /// A pod's coordinators → another pod's stock leaders: the requests of one round, each with its stock shard.
     StockRequests(Vec<(ShardNo, StockRequest)>),
@@ -139,6 +138,56 @@ impl Message {
             Self::Operator(_) | Self::Failed(_) | Self::Clock { .. } | Self::Silent(_) => return None,
         };
         Some(Shard { module, no })
+    }
+
+    /// How many records, log entries or cart edits the message carries, and their approximate size.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other messages carry no replicated data")]
+    #[must_use]
+    pub fn data(&self) -> (usize, usize) {
+        let change = |(key, value): &Change| key.len() + value.as_ref().map_or(0, Bytes::len);
+        match self {
+            Self::Copy(Part { records, .. }) => (records.len(), records.iter().map(change).sum()),
+            Self::Paxos { message: paxos::Message::Accept { entry, .. }, .. } => (1, entry.weight_bytes()),
+            Self::Paxos {
+                message:
+                    paxos::Message::Chosen { entries, .. } | paxos::Message::Promise { tail: entries, .. },
+                ..
+            } => (entries.len(), entries.iter().map(paxos::Entry::weight_bytes).sum()),
+            Self::Order { message: eventual::Message::Contents { sets, .. }, .. } => {
+                (sets.len(), sets.iter().map(|(entity, set)| entity.len() + set.len()).sum())
+            }
+            Self::Order { message: eventual::Message::Update { sets, .. }, .. } => {
+                let items = sets.iter().flat_map(|(_, items)| items);
+                items.fold((0, 0), |(count, bytes), item| {
+                    (count + 1, bytes + size_of_val(item) + item.body.len())
+                })
+            }
+            Self::Order { message: eventual::Message::Compared(compared), .. } => {
+                (0, compared.entities.iter().map(|(entity, digest)| entity.len() + size_of_val(digest)).sum())
+            }
+            _ => (0, 0),
+        }
+    }
+
+    /// If the message asks for bulk data: its shard, and a number that all repeats of the request share.
+    ///
+    /// A new owner's comparison of carts does not count, since requests wait for it. Nor does a probe, whose answer is small.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other messages get small answers")]
+    #[must_use]
+    pub const fn bulk_request(&self) -> Option<(Shard, u64)> {
+        use eventual::Message::{Compare, Page, Want};
+        match self {
+            Self::Paxos { shard, message: paxos::Message::CatchUp { from, .. }, .. } => Some((*shard, *from)),
+            Self::Order {
+                shard,
+                message:
+                    Want { round, .. }
+                    | Page { round, .. }
+                    | Compare(eventual::Compare { round, ballot: None, is_probe: false, .. }),
+                ..
+            } => Some((Shard { module: Module::Order, no: *shard }, *round)),
+            _ => None,
+        }
     }
 
     /// A call by which a pod reports something to the cluster group. The pod ignores the response.

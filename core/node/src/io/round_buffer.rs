@@ -1,17 +1,17 @@
 //! Collects the log records, messages and replies of the current round, until `Node::end_round` turns them into a [`Round`].
 
+use super::bundles::BundleBuffer;
 use super::disk_read::DiskRead;
 use super::effects::{Effect, Effects};
 use super::exchange::Batches;
-use super::frames::FrameBuffer;
 use super::message::{Ack, Message, Record, StockAnswer, StockRequest};
 use super::queue::pop_or_rewind;
 use super::trace::{Stage, Trace};
+use super::window::Window;
 use crate::{ClientId, Reply, Round};
-use kassa_contract::level::Level;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::time::Time;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
 
 type Records = Vec<(Shard, Record)>;
@@ -20,15 +20,13 @@ type Records = Vec<(Shard, Record)>;
 #[derive(Debug, Default)]
 pub struct RoundBuffer {
     me: PodId,
-    /// The peers that this pod can send to. Two pods have one connection for each direction, and only the outgoing one counts
-    /// here.
-    up: BTreeSet<PodId>,
+    /// The peers that this pod can send to, each with the window of its link. Two pods have one connection for each direction,
+    /// and only the outgoing one counts here.
+    up: BTreeMap<PodId, Window>,
     /// Messages to this pod itself that need no sync. They are handled in the same round.
     local: VecDeque<Message>,
-    early: FrameBuffer<32>,
-    late: FrameBuffer<6>,
-    /// Whether all pods understand [`Message::Acks`].
-    shares_acks: bool,
+    early: BundleBuffer<32>,
+    late: BundleBuffer<6>,
     replies: Vec<(ClientId, Reply)>,
     reads: Vec<DiskRead>,
     /// The new log records of this round. `retained` has copies of older records, such as Paxos promises, which must survive when
@@ -59,26 +57,36 @@ impl RoundBuffer {
     pub const fn set_time(&mut self, now: Time) {
         self.trace.now = now;
     }
-    /// Sets the cluster level, which says what messages the peers understand.
-    pub fn set_level(&mut self, level: Level) {
-        self.shares_acks = level >= Level::SHARED_ACKS;
+    /// Records that the link to `peer` came up with this window, or went down.
+    pub fn link(&mut self, peer: PodId, window: Option<Window>) {
+        self.up.remove(&peer);
+        self.up.extend(window.map(|window| (peer, window)));
     }
-    pub fn link(&mut self, peer: PodId, up: bool) {
-        if up {
-            self.up.insert(peer);
-        } else {
-            self.up.remove(&peer);
+    /// The window of the link to `peer`. `None` while that link is down.
+    pub fn window(&mut self, peer: PodId) -> Option<&mut Window> {
+        self.up.get_mut(&peer)
+    }
+    pub const fn windows(&self) -> &BTreeMap<PodId, Window> {
+        &self.up
+    }
+    /// Counts a message's data against the window of its link.
+    fn count(&mut self, to: PodId, message: &Message) {
+        let (_, bytes) = message.data();
+        if bytes > 0
+            && let Some(window) = self.up.get_mut(&to)
+        {
+            window.count(bytes);
         }
     }
     pub fn is_up(&self, peer: PodId) -> bool {
-        peer == self.me || self.up.contains(&peer)
+        peer == self.me || self.up.contains_key(&peer)
     }
     /// Sends a message that depends only on committed state, and so need not wait for this round's sync. If the link is down, a
     /// third pod relays the message.
     pub fn send_or_relay(&mut self, to: PodId, message: Message) {
         if to == self.me {
             self.local.push_back(message);
-        } else if self.up.contains(&to) {
+        } else if self.up.contains_key(&to) {
             self.send_before_sync(to, message);
         } else {
             self.relay(to, message);
@@ -86,40 +94,42 @@ impl RoundBuffer {
     }
     /// Sends a message for another pod by way of a third pod.
     fn relay(&mut self, to: PodId, message: Message) {
-        if let Some(&by) = self.up.iter().find(|&&peer| peer != to) {
+        if let Some(&by) = self.up.keys().find(|&&peer| peer != to) {
             self.send_before_sync(by, Message::Relay { to, from: self.me, message: Box::new(message) });
         }
     }
     /// Sends an unanswered message again, both directly and through a third pod. The direct link may be losing messages although
     /// it seems to be up.
     pub fn resend(&mut self, to: PodId, message: Message) {
-        if to != self.me && self.up.contains(&to) {
+        if to != self.me && self.up.contains_key(&to) {
             self.relay(to, message.clone());
         }
         self.send_or_relay(to, message);
     }
-    /// Sends the requests to stock shards, and the answers of stock shards, that this round has collected. With `may_batch`,
-    /// several of them for the same pod are combined into one message.
-    pub fn send_batches(&mut self, may_batch: bool) {
+    /// Sends the requests to stock shards, and the answers of stock shards, that this round has collected. Several of them for
+    /// the same pod are combined into one message.
+    pub fn send_batches(&mut self) {
         let (mut requests, mut answers) = (take(&mut self.stock_requests), take(&mut self.stock_answers));
-        requests.send(may_batch, |to, message| self.send_or_relay(to, message));
-        answers.send(may_batch, |to, message| self.send_or_relay(to, message));
+        requests.send(|to, message| self.send_or_relay(to, message));
+        answers.send(|to, message| self.send_or_relay(to, message));
         (self.stock_requests, self.stock_answers) = (requests, answers);
     }
     /// Whether a message can be sent to the pod, either directly or by way of another connected pod.
     pub fn can_reach(&self, to: PodId) -> bool {
-        self.is_up(to) || self.up.iter().any(|&peer| peer != to)
+        self.is_up(to) || self.up.keys().any(|&peer| peer != to)
     }
     pub fn take_local(&mut self) -> Option<Message> {
         pop_or_rewind(&mut self.local)
     }
     /// Sends a message that may leave before this round is durable.
     pub fn send_before_sync(&mut self, to: PodId, message: Message) {
+        self.count(to, &message);
         self.early.to(to).push(message);
     }
     /// Sends a message once this round is durable. A message to this pod itself arrives in the first round after that.
     pub fn send_after_sync(&mut self, to: PodId, message: Message) {
-        match Ack::of(&message).filter(|_| self.shares_acks) {
+        self.count(to, &message);
+        match Ack::of(&message) {
             Some(ack) => self.late.push_ack(to, ack),
             None => self.late.to(to).push(message),
         }

@@ -5,4 +5,4 @@ mod reconciler;
 mod transfers;
 
 pub use reconciler::{Reconciler, Replicas};
-pub use transfers::{Receiving, Sending};
+pub use transfers::{Receiver, Receiving, Sending};

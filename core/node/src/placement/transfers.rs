@@ -2,28 +2,25 @@
 //! and a chunk `Part`.
 //!
 //! A shard may be many times larger than what a link may have queued, and a pod that was away for long needs dozens of snapshots.
-//! So a pod sends a peer one snapshot at a time, and the other shards wait in a queue. A few chunks are under way, and each
-//! acknowledgement lets the next one go. The records are read only then.
+//! So a pod sends a peer one snapshot at a time, and the other shards wait in a queue. A chunk is read only when the link's window
+//! has room for it.
 //!
 //! A snapshot shows the committed state at the *end* of the read. The sender reads the records in key order while the shard keeps
-//! changing (a *walk* of `kassa_protocols::tables`). Then, in one step, it takes the current log position and all records that
-//! have changed since they were read. These form the last chunks. The receiver catches up from that position by the log, which
-//! the sender keeps for it. Sending the state at the *start* would need a copy of the shard in memory, and a log that spans the
-//! whole transfer.
+//! changing, and reads changed records again (a *walk* of `kassa_protocols::tables`). Once few are left, it takes those and the
+//! current log position in one step. They form the last chunks. The receiver catches up from that position by the log, which the
+//! sender keeps for it. Sending the state at the *start* would need a log that spans the whole transfer.
+//!
+//! The receiver writes the chunks to a staged copy of the shard (`shards/staging.rs`). Its own records, promise and accepted
+//! entries stay in force until one write switches to that copy.
 //!
 //! # When a transfer is interrupted
 //! A transfer is abandoned if a link goes down ([`Sending::forget`], [`Receiving::link`]), a chunk is missing, the receiver has
-//! applied log entries meanwhile, or the receiver is silent ([`Sending::tick`]). It is also abandoned if it takes too much of the
-//! receiver's memory, or if the shard leaves the sender or changes faster than it is read. A transfer is never resumed: the
-//! receiver discards the chunks, and asks for a new snapshot.
-//!
-//! A receiver that has applied log entries before keeps its own records until the last chunk. It collects the snapshot's
-//! differences in memory, and then installs them in one write. A receiver that never applied anything writes each chunk as it
-//! comes, so that a shard may be larger than memory. After an interruption, it deletes those chunks before the next snapshot
-//! begins (`group/discard.rs`).
+//! applied log entries meanwhile or lacks room on its disk, or the receiver is silent ([`Sending::tick`]). It is also abandoned if
+//! the shard leaves the sender, or changes faster than the link carries it. A transfer is never resumed: the receiver deletes
+//! the staged copy, and asks for a new snapshot.
 
 mod receiving;
 mod sending;
 
-pub use receiving::Receiving;
+pub use receiving::{Receiver, Receiving};
 pub use sending::Sending;

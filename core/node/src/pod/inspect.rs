@@ -121,6 +121,12 @@ impl Node {
         handover::is_done(&self.detector, &self.shards, &self.out)
     }
 
+    /// How long a stopping pod should wait for [`Self::has_handed_over`].
+    #[must_use]
+    pub fn hand_over_within(&self) -> Span {
+        handover::time_needed(&self.detector)
+    }
+
     /// Whether this pod should turn clients away, because other pods would answer much sooner.
     #[must_use]
     pub fn refuses_clients(&self, now: Time) -> bool {
@@ -160,6 +166,12 @@ impl Node {
         [vec![("requests of clients", requests), ("calls", calls)], self.shards.backlog()].concat()
     }
 
+    /// The memory that this pod takes for peers that catch up: for retained log entries, and for the snapshots that it sends.
+    #[must_use]
+    pub fn catch_up_bytes(&self) -> (usize, usize) {
+        (self.shards.retained_bytes(), self.sending.walks_bytes(&self.shards))
+    }
+
     #[must_use]
     pub fn status(&self) -> Status {
         let (me, plan, is_up) = (self.config.me, self.shards.plan(), |pod| self.out.is_up(pod));
@@ -192,8 +204,8 @@ impl Node {
         let unknown = self.peers().into_iter().find(|pod| pod.0 >= self.config.pods_max).map(|PodId(pod)| {
             format!("pod {pod} belongs to the cluster, and this pod has no address of it: add it to `peers`")
         });
-        let too_large = self.receiving.too_large().map(|shard| {
-            format!("a copy of {shard} for this pod takes more memory than it may: give it more, see `limits.memory_mb`")
+        let no_room = self.receiving.waits_for_room().map(|shard| {
+            format!("this pod waits for room on its disk, to take a copy of {shard}: free some space, or enlarge the disk")
         });
         let refill = self
             .refills
@@ -203,7 +215,7 @@ impl Node {
             .map(|it| it.shards())
             .map(|(whole, all)| format!("this pod is being refilled: {whole} of {all} shards are whole"));
         let behind = refill.or_else(|| self.readiness.why_behind(&self.shards));
-        [stopping, unknown, too_large, behind].into_iter().flatten().collect()
+        [stopping, unknown, no_room, behind].into_iter().flatten().collect()
     }
 
     #[must_use]

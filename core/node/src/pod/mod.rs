@@ -1,5 +1,6 @@
 //! Puts the parts of a pod together: which input goes to which part, and in which order the parts run.
 
+mod bulk;
 pub mod inspect;
 mod start;
 
@@ -9,11 +10,12 @@ use crate::health::handover::prefer_leaders;
 use crate::health::{FailureDetector, Quiescence, Readiness, Timeouts};
 use crate::io::RoundBuffer;
 use crate::io::message::{Duty, Message};
-use crate::placement::{Receiving, Reconciler, Replicas, Sending};
+use crate::io::window::{Window, is_marker};
+use crate::placement::{Receiver, Receiving, Reconciler, Replicas, Sending};
 use crate::router::{Router, RouterEnv};
 use crate::shards::Shards;
 use crate::wal::{RollbackCheck, Wal};
-use crate::{Frames, Input, Round};
+use crate::{Bundles, Input, Round};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard, ShardNo};
@@ -54,7 +56,11 @@ impl Node {
             }
             Input::Gone { client } => self.router.handle_gone(client),
             Input::Frame { from, messages } => {
-                messages.into_iter().for_each(|it| self.handle_message(now, from, it))
+                for message in messages {
+                    if let Some(message) = self.hold_bulk_request(from, message) {
+                        self.handle_message(now, from, message);
+                    }
+                }
             }
             Input::Link { peer, up } => self.handle_link(now, peer, up),
             Input::Waiting(waiting) => {
@@ -93,7 +99,8 @@ impl Node {
             return;
         }
         self.shards.tick(now, self.router.routes(), &mut self.out);
-        self.sending.tick(now, &mut self.shards, &mut self.out);
+        self.sending.tick(now, &mut self.shards, &self.out);
+        self.receive(Receiving::tick);
         self.readiness.tick(&self.shards);
         self.place(|reconciler, replicas, detector| reconciler.tick(now, replicas, detector));
         self.refills.tick(now, &self.shards, &self.disks, self.router.routes(), &mut self.out);
@@ -115,7 +122,7 @@ impl Node {
         let mut round =
             if self.quiescence.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
         self.wal.gate_mut().hold(now, round.commit.as_ref(), std::mem::take(&mut round.late));
-        self.complete_frames(now, &mut round.early);
+        self.complete_bundles(now, &mut round.early);
         round
     }
 
@@ -125,33 +132,33 @@ impl Node {
         self.wal.gate().must_wait(now)
     }
 
-    /// Returns the frames that were waiting for the disk and may now be sent. `written` is the log position up to which all
+    /// Returns the bundles that were waiting for the disk and may now be sent. `written` is the log position up to which all
     /// commits are written.
     ///
     /// A commit counts as written once its record is in the log. If the commit has `sync` set, the record must also be synced.
     /// Unless it has `in_background` set, its table changes must also be durable.
-    pub fn release(&mut self, now: Time, written: u64) -> Frames {
-        let mut frames = self.wal.gate_mut().release(now, written);
+    pub fn release(&mut self, now: Time, written: u64) -> Bundles {
+        let mut bundles = self.wal.gate_mut().release(now, written);
         if self.is_replaced() {
-            frames.clear();
+            bundles.clear();
         }
-        self.complete_frames(now, &mut frames);
-        frames
+        self.complete_bundles(now, &mut bundles);
+        bundles
     }
 
     /// Combines [`Self::end_round`] and [`Self::release`], for an event loop that waits for each disk write.
     ///
-    /// The caller must write the round's `commit` before it sends the frames in `late`, and before it gives the node another
+    /// The caller must write the round's `commit` before it sends the bundles in `late`, and before it gives the node another
     /// input.
     pub fn flush(&mut self, now: Time) -> Round {
         let round = self.end_round(now);
         Round { late: self.release(now, u64::MAX), ..round }
     }
 
-    /// Adds this pod's synced log position and its clock to frames that are about to leave.
-    fn complete_frames(&mut self, now: Time, frames: &mut Frames) {
-        self.rollback.tell(self.wal.gate().synced(), frames);
-        self.shards.tell_clock(now, frames);
+    /// Adds this pod's synced log position and its clock to bundles that are about to leave.
+    fn complete_bundles(&mut self, now: Time, bundles: &mut Bundles) {
+        self.rollback.tell(self.wal.gate().synced(), bundles);
+        self.shards.tell_clock(now, bundles);
     }
 
     fn flush_shards(&mut self, now: Time) -> Round {
@@ -161,9 +168,11 @@ impl Node {
             // This disk was replaced, so peers would mistake its messages for those of the new disk.
             return Round::default();
         }
-        self.out.send_batches(self.level() >= Level::CHECKOUT_BATCHES);
+        self.send_bulk(now);
+        self.out.send_batches();
         let commit = self.wal.commit(now, &mut self.shards, &mut self.rollback, &mut self.out);
-        self.quiescence.fall_asleep(now, &self.shards, || shards_wakeup(&self.shards, &self.refills));
+        self.quiescence
+            .fall_asleep(now, &self.shards, &self.out, || shards_wakeup(&self.shards, &self.refills));
         Round { commit, ..self.out.drain() }
     }
 
@@ -198,6 +207,11 @@ impl Node {
         step(reconciler, &mut Replicas { shards, disks, routes: router.routes_mut(), wal, out }, detector)
     }
 
+    fn receive<R>(&mut self, step: impl FnOnce(&mut Receiving, &mut Receiver) -> R) -> R {
+        let Self { shards, wal, out, receiving, .. } = self;
+        step(receiving, &mut Receiver { shards, wal, out })
+    }
+
     /// Proposes `level`, if this pod leads the cluster group and the disk of every pod is among the `marked` ones. A disk is
     /// marked once it has recorded the new level, which keeps older builds from using it.
     ///
@@ -213,12 +227,12 @@ impl Node {
     }
 
     fn handle_link(&mut self, now: Time, peer: PodId, up: bool) {
-        self.out.link(peer, up);
+        self.out.link(peer, up.then(|| Window::new(now, &self.config.limits)));
         if !up {
             self.router.routes_mut().forget_hints_of(peer);
         }
         self.sending.forget(now, peer, &mut self.shards);
-        self.receiving.link(peer, up, &mut self.out);
+        self.receive(|receiving, pod| receiving.link(peer, up, pod));
         self.detector.link(now, peer);
         self.shards.link(now, peer, up, &mut self.out);
         self.settle(now);
@@ -287,20 +301,26 @@ impl Node {
             }
             Leads(shard) => router.routes_mut().hint(now, shard, from),
             Copy(chunk) => {
-                if self.receiving.handle_chunk(now, (from, chunk), shards, &mut self.wal, out) {
-                    self.readiness.fall_behind(shards);
+                if self.receive(|receiving, pod| receiving.handle_chunk(now, from, chunk, pod)) {
+                    self.readiness.fall_behind(&self.shards);
                 }
             }
-            Copied { shard, copy, next } => {
-                self.sending.handle_ack(now, from, (shard, copy, next), shards, out)
-            }
+            Copied { shard, copy, next } => self.sending.handle_ack(now, from, (shard, copy, next), shards),
             Refilling(refill) => self.refills.note(from, Some(*refill)),
             Relay { to, from: origin, message } if to == me => self.handle_message(now, origin, *message),
             Relay { to, from: origin, .. } if from != origin || !out.is_up(to) => {}
             Relay { to, .. } => out.send_before_sync(to, message),
             Ping { sent, waits, duty } => {
                 self.detector.handle_ping(now, from, waits, duty);
-                out.send_after_sync(from, Pong(sent));
+                // A marker measures the link alone. Any other ping measures the disk too.
+                if is_marker(sent) {
+                    out.send_before_sync(from, Pong(sent))
+                } else {
+                    out.send_after_sync(from, Pong(sent))
+                }
+            }
+            Pong(sent) if is_marker(sent) => {
+                out.window(from).into_iter().for_each(|it| it.handle_answer(now, sent))
             }
             Pong(sent) => self.detector.handle_pong(now, from, sent),
             // A peer reports that `pod` does not answer pings. Idle shards here must then resume their heartbeats, in case `pod`
@@ -374,10 +394,9 @@ impl Node {
             let Some(group) = self.shards.group_mut(shard) else { continue };
             self.router.routes_mut().observe(shard, group.replica().leader());
             for peer in group.take_snapshots_wanted() {
-                self.sending.enqueue(now, shard, peer, &mut self.shards, &mut self.out);
+                self.sending.enqueue(shard, peer);
             }
             if shard == Shard::CLUSTER {
-                self.out.set_level(self.shards.level());
                 self.follow_disks(now);
                 self.follow_plan(now);
             }
@@ -420,7 +439,7 @@ impl Node {
             return;
         }
         for shard in self.place(|_, replicas, _| replicas.follow_plan(now)) {
-            self.receiving.forget(shard);
+            self.receive(|receiving, pod| receiving.abandon(shard, pod));
             self.readiness.forget(shard);
         }
         self.detector.follow(now, &self.peers(), self.shards.plan().is_moving(|pod| self.out.is_up(pod)));

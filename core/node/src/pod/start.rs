@@ -33,7 +33,7 @@ impl Node {
             disks,
             reconciler: Reconciler::new(config.limits.resize_aim, now),
             sending: Sending::new(config.seed, config.limits),
-            receiving: Receiving::new(config.limits.copies_bytes_max),
+            receiving: Receiving::default(),
             config,
         };
         node.place(|_, replicas, _| replicas.open(now));

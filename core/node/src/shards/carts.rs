@@ -16,6 +16,7 @@
 use crate::config::Setup;
 use crate::group::{Coverage, META, Requester};
 use crate::io::message::{Message, Operation, Record};
+use crate::io::window::Turn;
 use crate::io::{Effects, RoundBuffer};
 use bytes::Bytes;
 use kassa_contract::request::{Answer, OrderId, OrderView, Outcome, Refusal, UserId};
@@ -29,7 +30,7 @@ use kassa_shop::ledger::list_records;
 use kassa_shop::machine::{decode, encode};
 use kassa_shop::operations::Edit;
 use kassa_shop::order::{self, CartSet, CartStore, CheckoutLines, FetchedReceipts, item_of, mint_cart_id};
-use kassa_shop::payment::CartPayments;
+use kassa_shop::payment::{self, CartPayments};
 use kassa_shop::plan::Holding;
 use kassa_shop::receipt::Generation;
 use serde::{Deserialize, Serialize};
@@ -191,7 +192,18 @@ impl CartShard {
     pub fn surround(&mut self, now: Time, members: &Members, learners: &[PodId], out: &RoundBuffer) {
         if self.surrounded.0 != *members || self.surrounded.1 != learners {
             self.surrounded = (*members, learners.to_vec());
-            self.step(|replica, store| replica.surround(now, members, learners, |pod| out.is_up(pod), store));
+            self.step(|replica, _| replica.surround(now, members, learners, |pod| out.is_up(pod)));
+        }
+    }
+
+    /// Lets the edits that peers have yet to get wait for their turn on each link. New edits join them while a link is full.
+    pub fn queue_edits(&mut self, out: &mut RoundBuffer) {
+        self.replica.hold_back(|peer| out.windows().get(&peer).is_some_and(|it| it.room_for_writes() == 0));
+        self.wakeup = self.replica.next_wakeup();
+        for peer in self.replica.unsent() {
+            out.window(peer)
+                .into_iter()
+                .for_each(|it| it.wait(Turn::Edits(Shard { module: Module::Payment, no: self.no })));
         }
     }
 
@@ -333,8 +345,17 @@ impl CartShard {
         self.drain();
     }
 
+    /// Passes the payment records that have changed in `payments` on to their carts.
+    pub fn derive_receipts(&mut self, payments: &mut State) {
+        for key in payments.take_changed() {
+            let Some(record) = payments.read(&key, payment::cart_payments) else { continue };
+            let Some((_, order)) = payment::cart_of_key(&key) else { continue };
+            self.receipts(&order, &record);
+        }
+    }
+
     /// Copies the cart's checkouts, refunds and removal from the payment shard's records into the cart.
-    pub fn receipts(&mut self, id: &OrderId, payments: &CartPayments) {
+    fn receipts(&mut self, id: &OrderId, payments: &CartPayments) {
         let entity = id.0.as_bytes();
         let is_fetched = |life, operation: &order::Operation| {
             let order::Operation::Receipt(receipt) = operation else { return false };

@@ -9,11 +9,12 @@ use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::Time;
 
 impl Shards {
-    /// Lists each shard on this pod, including cart shards, as
+    /// Lists each shard on this pod, including cart shards and staged copies, as
     /// `(shard, how much of the pod's log its checkpoint covers, records)`.
     pub fn coverage(&self) -> impl Iterator<Item = (Shard, Coverage, &State)> {
         let carts = self.payment.values().map(|it| (it.carts.shard(), it.carts.coverage, &it.carts.state));
-        carts.chain(self.groups().map(|group| (group.shard(), group.coverage(), group.state())))
+        let staged = self.staged.values().map(|state| (state.stored_as(), Coverage::at(0), state));
+        carts.chain(self.groups().map(|group| (group.shard(), group.coverage(), group.state()))).chain(staged)
     }
 
     pub fn coverage_mut(&mut self, shard: Shard) -> Option<&mut Coverage> {
@@ -31,11 +32,19 @@ impl Shards {
         self.payment.values().filter(|payment| payment.carts.is_due).map(|payment| payment.carts.shard())
     }
 
-    /// The table changes for a checkpoint of the shard. They are written after the log record at `position`.
-    pub fn checkpoint(&mut self, shard: Shard, position: u64, out: &mut RoundBuffer) -> Vec<Change> {
+    /// The table changes for a checkpoint of the shard, and the shard or staged copy that they are for. They are written after
+    /// the log record at `position`.
+    pub fn checkpoint(&mut self, shard: Shard, position: u64, out: &mut RoundBuffer) -> (Shard, Vec<Change>) {
         if shard.module == Module::Order {
-            return self.payment.get_mut(shard.no).map_or_else(Vec::new, |it| it.carts.checkpoint(position));
+            return (
+                shard,
+                self.payment.get_mut(shard.no).map_or_else(Vec::new, |it| it.carts.checkpoint(position)),
+            );
         }
+        if shard.is_staged() {
+            return (shard, self.staged.get_mut(&shard.unstaged()).map_or_else(Vec::new, State::checkpoint));
+        }
+        let stored_as = self.group(shard).map_or(shard, |group| group.state().stored_as());
         let mut overwritten = Vec::new();
         if let Some(payment) = self.payment_of(shard) {
             payment.retain_decisions();
@@ -44,7 +53,7 @@ impl Shards {
         let mut changes = self.group_mut(shard).map(|group| group.checkpoint(position)).unwrap_or_default();
         changes.splice(..0, overwritten);
         self.take_effects_of(shard, out);
-        changes
+        (stored_as, changes)
     }
 
     /// Replays a log record. `None` if the shard is not on this pod, or cannot have this kind of record.

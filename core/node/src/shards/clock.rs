@@ -1,10 +1,10 @@
 //! The time with which this pod's leaders stamp ledger entries: a hybrid logical clock (Kulkarni and others, 2014).
 //!
 //! Its physical part is the [`cluster`] clock. Its logical part is the latest time that any ledger on this pod has applied, or that a
-//! peer has named. Each frame begins with the pod's wall clock and that latest time. So an effect is never stamped before its cause,
+//! peer has named. Each bundle begins with the pod's wall clock and that latest time. So an effect is never stamped before its cause,
 //! whichever messages lay between them.
 //!
-//! A ledger time in a frame also tells the receiver that the cluster has begun to keep ledgers. So a stock shard starts its own
+//! A ledger time in a bundle also tells the receiver that the cluster has begun to keep ledgers. So a stock shard starts its own
 //! ledger before it confirms a sale that is in payment's ledger. Otherwise stock would record no entry for the sale, and after a
 //! restore the units would be sold again.
 
@@ -12,7 +12,7 @@ mod cluster;
 
 pub use cluster::ClusterTime;
 
-use crate::Frames;
+use crate::Bundles;
 use crate::io::message::Message;
 use cluster::ClusterClock;
 use kassa_contract::ledger::LedgerTime;
@@ -68,11 +68,11 @@ impl Clock {
         self.cluster_time().map(|time| time.earliest(now)).unwrap_or_default().max(self.latest)
     }
 
-    /// Puts a `Clock` message at the start of each frame for another pod.
-    pub fn tell(&self, now: Time, frames: &mut Frames) {
+    /// Puts a `Clock` message at the start of each bundle for another pod.
+    pub fn tell(&self, now: Time, bundles: &mut Bundles) {
         let (wall, latest) = (self.cluster.own_wall(now), self.latest);
         for (_, messages) in
-            frames.iter_mut().filter(|(to, _)| *to != self.me && (wall.is_some() || self.has_ledger()))
+            bundles.iter_mut().filter(|(to, _)| *to != self.me && (wall.is_some() || self.has_ledger()))
         {
             messages.insert(0, Message::Clock { wall, latest });
         }

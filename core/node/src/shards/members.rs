@@ -14,7 +14,7 @@ use kassa_protocols::time::Time;
 use kassa_shop::cluster::Cluster;
 use kassa_shop::machine::{Machine, decode};
 use kassa_shop::plan::{Holding, Plan};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The most new replicas on a pod that remember which receipts (records of a checkout) they have fetched.
@@ -44,6 +44,7 @@ impl Shards {
             cluster: ClusterShard { service: Service::new(group) },
             stock: ShardMap::new(),
             payment: ShardMap::new(),
+            staged: BTreeMap::new(),
             expiry: ExpiryPacer::new(setup.config.limits.expiry_backlog_bytes),
             backfill: BackfillPacer::new(setup.config.limits.backfill_step_orders),
             touched: super::ShardSet::default(),
@@ -121,7 +122,8 @@ impl Shards {
         let rules = MoveRules {
             leaving: self.plan().known().filter(|&pod| self.plan().cannot_wait(pod)).collect(),
             knows_joint: self.level() >= Level::JOINT_MOVES,
-            next_to_refill: empty.iter().copied().filter(|_| is_refilling).collect(),
+            // A pod that has just been admitted may still be listed as waiting.
+            next_to_refill: empty.iter().copied().filter(|&pod| is_refilling && !out.is_up(pod)).collect(),
         };
         for group in self.groups_mut().filter(|group| group.shard().module != Module::Payment) {
             if let Some(next) = group.next_members(now, &rules, &|_| may_add(group)) {

@@ -14,9 +14,10 @@ mod messages;
 mod payment;
 mod shard_map;
 mod shard_set;
+mod staging;
 mod stock;
 
-use crate::Frames;
+use crate::Bundles;
 use crate::config::{Commit, Config};
 use crate::group::{Lag, Replicated, Waiter};
 use crate::io::message::Message;
@@ -27,7 +28,7 @@ use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::tables::{Disk, State};
-use kassa_protocols::time::Time;
+use kassa_protocols::time::{Span, Time};
 use kassa_shop::batch::Load;
 use kassa_shop::cluster::{Cluster, Command};
 use kassa_shop::machine::Sharded;
@@ -35,6 +36,7 @@ use kassa_shop::plan::Plan;
 use payment::{BackfillPacer, ExpiryPacer, PaymentShard};
 use shard_map::ShardMap;
 use shard_set::ShardSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use stock::StockShard;
 
@@ -47,6 +49,8 @@ pub struct Shards {
     stock: ShardMap<StockShard>,
     /// Each payment shard contains the cart shard of the same number.
     payment: ShardMap<PaymentShard>,
+    /// The records of the snapshots that are arriving, by shard.
+    staged: BTreeMap<Shard, State>,
     expiry: ExpiryPacer,
     backfill: BackfillPacer,
     /// The shards that have handled an input or a timer, and whose outputs [`Self::poll`] has yet to process.
@@ -77,10 +81,10 @@ impl Shards {
         wall.into_iter().for_each(|wall| self.clock.note_wall(now, from, wall));
         self.clock.observe(latest);
     }
-    /// Adds this pod's clock to the frames of a round.
-    pub fn tell_clock(&self, now: Time, frames: &mut Frames) {
+    /// Adds this pod's clock to the bundles of a round.
+    pub fn tell_clock(&self, now: Time, bundles: &mut Bundles) {
         if self.keeps_ledger() {
-            self.clock.tell(now, frames);
+            self.clock.tell(now, bundles);
         }
     }
     fn tick_clock(&mut self, now: Time) {
@@ -183,10 +187,30 @@ impl Shards {
     pub fn link(&mut self, now: Time, peer: PodId, up: bool, out: &mut RoundBuffer) {
         self.groups_mut().for_each(|group| group.step(&|replica| replica.link(now, peer, up)));
         for payment in self.payment.values_mut() {
-            payment.carts_under_ballot().step(|replica, store| replica.link(now, peer, up, store));
+            payment.carts_under_ballot().step(|replica, _| replica.link(now, peer, up));
         }
         self.take_effects(out);
         self.touch_all();
+    }
+
+    /// Tells all replicas how long each peer takes to answer.
+    pub fn set_round_trips(&mut self, round_trip: impl Fn(PodId) -> Span) {
+        self.groups_mut().for_each(|group| group.replica_mut().set_round_trips(&round_trip));
+        for payment in self.payment.values_mut() {
+            payment.carts.step(|replica, _| replica.set_round_trips(&round_trip));
+        }
+    }
+
+    /// Keeps the log entries that are retained for peers within their limit, at the cost of the shards that retain the most.
+    fn limit_retained(&mut self) {
+        while self.retained_bytes() > self.config.limits.retained_bytes_max {
+            let largest = self.groups_mut().max_by_key(|group| group.replica().retained_bytes());
+            largest.expect("the cluster group is always here").replica_mut().release_retained();
+        }
+    }
+
+    pub fn retained_bytes(&self) -> usize {
+        self.groups().map(|group| group.replica().retained_bytes()).sum()
     }
 
     pub fn are_quiet(&self) -> bool {
@@ -288,6 +312,7 @@ impl Shards {
             self.visit_all_at = now.next_beat(self.config.timing.heartbeat);
             self.stock.activate_all();
             self.payment.activate_all();
+            self.limit_retained();
         }
         self.tick_clock(now);
         let (cluster_time, level) = (self.clock.cluster_time(), self.level());
@@ -306,7 +331,7 @@ impl Shards {
             self.touched.extend(tick_group(payment.service.group_mut(), now));
             let are_carts_due = payment.carts.next_wakeup() <= now;
             if are_carts_due {
-                payment.carts.step(|replica, store| replica.tick(now, store));
+                payment.carts.step(|replica, _| replica.tick(now));
             }
             if are_carts_due || payment.next_checkout_wakeup() <= now {
                 self.touched.insert(payment.service.group().shard());
@@ -330,7 +355,7 @@ impl Shards {
         cluster.min(shards).min(self.backfill.next_wakeup())
     }
 
-    /// Ends a round: each leader proposes what was submitted.
+    /// Ends a round: each leader proposes what was submitted, and sends its entries.
     pub fn flush(&mut self, now: Time, out: &mut RoundBuffer) {
         let time = if self.keeps_ledger() { self.clock.stamp(now) } else { LedgerTime(0) };
         self.stock.park(now, |stock| {
@@ -340,6 +365,7 @@ impl Shards {
             stock.service.flush(now, time);
             let group = stock.service.group_mut();
             out.take(group.out());
+            group.send_entries(now, out);
             self.touched.extend(group.has_output().then(|| group.shard()));
             stock_wakeup(stock)
         });
@@ -348,10 +374,13 @@ impl Shards {
             let group = payment.service.group();
             self.touched.extend(group.has_output().then(|| group.shard()));
             payment.pass_on(out);
+            payment.service.group_mut().send_entries(now, out);
+            payment.carts.queue_edits(out);
             payment_wakeup(payment)
         });
         self.cluster.service.group_mut().flush(now);
         self.touch(Shard::CLUSTER, out);
+        self.cluster.service.group_mut().send_entries(now, out);
     }
 }
 

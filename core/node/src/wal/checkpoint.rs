@@ -14,7 +14,7 @@ use crate::shards::Shards;
 use crate::{CLEAR, Commit, Tables};
 use bytes::Bytes;
 use kassa_protocols::ids::{Module, Shard};
-use kassa_protocols::tables::{Change, State};
+use kassa_protocols::tables::Change;
 use kassa_protocols::time::Time;
 
 /// A snapshot may arrive faster than the tables are written. The round waits for the disk once a shard has this many times
@@ -100,11 +100,11 @@ impl Wal {
     /// or the memory is over its limit. In that case blocking is intended: it slows the pod down to the speed of its disk.
     fn due_for_room(&mut self, shards: &Shards) -> Vec<Shard> {
         let limits = self.limits;
-        let held = || shards.states().map(State::held_bytes).sum::<usize>();
+        let held = || shards.coverage().map(|(.., state)| state.held_bytes()).sum::<usize>();
         if self.log.writing.is_some()
             && self.log.bytes() <= limits.log_bytes_max
             && held() <= limits.records_bytes_max
-            && shards.states().all(|state| state.dirty() <= DIRTY_TIMES_MAX * limits.dirty_max)
+            && shards.coverage().all(|(.., state)| state.dirty() <= DIRTY_TIMES_MAX * limits.dirty_max)
         {
             return Vec::new();
         }
@@ -121,7 +121,7 @@ impl Wal {
         due
     }
 
-    /// The shards that have left this pod, and whose records this round deletes.
+    /// The shards that have left this pod, and the abandoned staged copies, whose records this round deletes.
     ///
     /// Any write to the tables must wait for a checkpoint that is still being written. To spare the round that wait, the deletion
     /// is postponed, unless the round has checkpoints `due` and waits anyway.
@@ -152,7 +152,8 @@ fn checkpoints(
         let mut changes: Vec<(Shard, Change)> = Vec::new();
         let is_here = |shard: &&Shard| store_of(shard.module) == store;
         for &shard in due.iter().filter(is_here) {
-            changes.extend(shards.checkpoint(shard, position, out).into_iter().map(|change| (shard, change)));
+            let (stored_as, of_shard) = shards.checkpoint(shard, position, out);
+            changes.extend(of_shard.into_iter().map(|change| (stored_as, change)));
         }
         changes.extend(cleared.iter().filter(is_here).map(|&shard| (shard, CLEAR)));
         if store == timelines::SHARD.module {

@@ -8,7 +8,7 @@
 use super::delays::{SyncDelays, timeout_for};
 use crate::io::message::{Message, Record};
 use crate::shards::Shards;
-use crate::{Commit, Frames};
+use crate::{Bundles, Commit};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::{eventual, paxos};
@@ -41,24 +41,24 @@ pub struct SyncGate {
 }
 
 struct HeldRound {
-    /// The position of the commit that must be synced before `frames` leave.
+    /// The position of the commit that must be synced before `bundles` leave.
     position: u64,
     since: Time,
     record_bytes: usize,
-    frames: Frames,
+    bundles: Bundles,
 }
 
 impl SyncGate {
-    /// Holds a round's `frames` back until its `commit` and all earlier commits are written.
-    pub fn hold(&mut self, now: Time, commit: Option<&Commit>, frames: Frames) {
+    /// Holds a round's `bundles` back until its `commit` and all earlier commits are written.
+    pub fn hold(&mut self, now: Time, commit: Option<&Commit>, bundles: Bundles) {
         let commit = commit.filter(|commit| commit.sync);
-        if commit.is_none() && frames.is_empty() {
+        if commit.is_none() && bundles.is_empty() {
             return;
         }
         debug_assert!(commit.is_none_or(|it| it.position >= self.needed), "commits come in the log's order");
         self.needed = commit.map_or(self.needed, |commit| commit.position);
         let record_bytes = commit.map_or(0, |commit| commit.record.len());
-        let round = HeldRound { position: self.needed, since: now, record_bytes, frames };
+        let round = HeldRound { position: self.needed, since: now, record_bytes, bundles };
         self.held_bytes += record_bytes;
         self.held.push_back(round);
     }
@@ -78,24 +78,24 @@ impl SyncGate {
         self.awaited > self.synced || is_far_ahead
     }
 
-    /// Returns the messages that may leave now that all commits up to `written` are written. Each pod gets one frame, which has
+    /// Returns the messages that may leave now that all commits up to `written` are written. Each pod gets one bundle, which has
     /// its messages in the order of their rounds.
-    pub fn release(&mut self, now: Time, written: u64) -> Frames {
+    pub fn release(&mut self, now: Time, written: u64) -> Bundles {
         let oldest_unsynced = self.held.iter().find(|round| round.position > self.synced);
         if let Some(round) = oldest_unsynced.filter(|round| round.position <= written) {
             self.delays.record(now, round.since);
         }
-        let mut released = Frames::new();
+        let mut released = Bundles::new();
         while let Some(round) = self.held.pop_front_if(|round| round.position <= written) {
             self.synced = round.position;
             self.held_bytes -= round.record_bytes;
             if released.is_empty() {
-                released = round.frames;
+                released = round.bundles;
                 continue;
             }
-            for (to, messages) in round.frames {
+            for (to, messages) in round.bundles {
                 match released.iter_mut().find(|(pod, _)| *pod == to) {
-                    Some((_, frame)) => frame.extend(messages),
+                    Some((_, bundle)) => bundle.extend(messages),
                     None => released.push((to, messages)),
                 }
             }
@@ -109,7 +109,7 @@ impl SyncGate {
     }
 
     pub fn messages(&self) -> impl Iterator<Item = &Message> {
-        self.held.iter().flat_map(|round| &round.frames).flat_map(|(_, messages)| messages)
+        self.held.iter().flat_map(|round| &round.bundles).flat_map(|(_, messages)| messages)
     }
 
     /// The log position that the pod may report to its peers as synced. Zero before the first sync of this process.
@@ -150,20 +150,20 @@ mod tests {
         Commit { position, record, sync: true, tables: Vec::new(), in_background: true, cut_below: None }
     }
 
-    fn frame(pongs: &[u64]) -> Frames {
+    fn bundle(pongs: &[u64]) -> Bundles {
         vec![(PodId(1), pongs.iter().map(|&n| Pong(Time(n))).collect())]
     }
 
     #[test]
     fn a_message_waits_for_all_syncs_up_to_its_round() {
         let mut gate = SyncGate::default();
-        gate.hold(Time(0), Some(&commit(7, 1)), frame(&[1]));
-        gate.hold(Time(0), None, frame(&[2]));
-        gate.hold(Time(0), Some(&commit(8, 1)), frame(&[3]));
-        gate.hold(Time(0), Some(&Commit { sync: false, ..commit(9, 1) }), frame(&[4]));
+        gate.hold(Time(0), Some(&commit(7, 1)), bundle(&[1]));
+        gate.hold(Time(0), None, bundle(&[2]));
+        gate.hold(Time(0), Some(&commit(8, 1)), bundle(&[3]));
+        gate.hold(Time(0), Some(&Commit { sync: false, ..commit(9, 1) }), bundle(&[4]));
         assert_eq!((gate.release(Time(0), 6), gate.synced()), (Vec::new(), 0));
-        assert_eq!((gate.release(Time(0), 7), gate.synced()), (frame(&[1, 2]), 7));
-        assert_eq!((gate.release(Time(0), 9), gate.synced()), (frame(&[3, 4]), 8));
+        assert_eq!((gate.release(Time(0), 7), gate.synced()), (bundle(&[1, 2]), 7));
+        assert_eq!((gate.release(Time(0), 9), gate.synced()), (bundle(&[3, 4]), 8));
     }
 
     #[test]

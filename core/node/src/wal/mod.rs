@@ -29,7 +29,7 @@ pub struct Wal {
     gate: SyncGate,
     /// Shards that this round checkpoints in any case, and waits for.
     due: Vec<Shard>,
-    /// Shards that have no replica on this pod, but may still have records in the tables.
+    /// Shards that have no replica on this pod, and abandoned staged copies, which may still have records in the tables.
     clearing: BTreeSet<Shard>,
     /// The last log record that was replayed. Only its checkpoint positions are kept, to be compared with the tables.
     newest: Logged,
@@ -69,6 +69,13 @@ impl Wal {
     pub fn clear(&mut self, shard: Shard, out: &mut RoundBuffer) {
         out.forget_logs(shard);
         self.clearing.insert(shard);
+    }
+
+    /// Schedules the deletion of what an abandoned snapshot has written to the shard's staged copy.
+    pub fn clear_staged(&mut self, shard: Shard) {
+        if !self.tables.scan(shard.staged(), &[], None, 1).is_empty() {
+            self.clearing.insert(shard.staged());
+        }
     }
 
     pub fn is_clearing(&self, shard: Shard) -> bool {
@@ -119,5 +126,6 @@ impl Wal {
             let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
             self.due.push(Shard { module, ..shard });
         }
+        self.due.extend(shards.list().into_iter().filter(|&shard| shards.is_switching(shard)));
     }
 }

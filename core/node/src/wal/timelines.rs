@@ -1,12 +1,12 @@
 //! Detects a disk that was rolled back to an earlier state, or copied. Each pod remembers the log position that every disk has
 //! reached: see [`kassa_protocols::timeline`].
 //!
-//! A *run* is one life of a pod's process on a disk. Frames carry the log position that the sender has synced in its run, and the
-//! receiver stores that position in its next log record. So the check needs no extra sync or frame. The list of runs changes
+//! A *run* is one life of a pod's process on a disk. Bundles carry the log position that the sender has synced in its run, and the
+//! receiver stores that position in its next log record. So the check needs no extra sync or bundle. The list of runs changes
 //! rarely, and is kept in a table.
 
 use super::log::{LogError, Logged, Written, beside};
-use crate::Frames;
+use crate::Bundles;
 use crate::io::RoundBuffer;
 use crate::io::message::Message;
 use bytes::Bytes;
@@ -146,18 +146,24 @@ impl RollbackCheck {
         out.send_after_sync(peer, Message::Timelines(Box::new(self.known.clone())));
     }
 
-    /// Records that this pod has synced its log up to `synced`. Adds that position to each frame whose receiver has not been told
+    /// Records that this pod has synced its log up to `synced`. Adds that position to each bundle whose receiver has not been told
     /// yet.
     ///
     /// The receiver saves the position in its own log. A log record that has nothing else is not synced, and so causes no
     /// announcement in return. Otherwise two idle pods would announce and log each other's positions for ever.
-    pub fn tell(&mut self, synced: u64, frames: &mut Frames) {
+    ///
+    /// A link may break between two frames of a bundle, so the position goes before the messages that depend on it. The receiver
+    /// ignores the position of a run that it does not know, so it is repeated after `Timelines`.
+    pub fn tell(&mut self, synced: u64, bundles: &mut Bundles) {
         let own = self.own();
         let (run, position) = (own.last(), own.end().max(synced));
         own.reached(run, position);
-        for (peer, messages) in frames.iter_mut().filter(|(peer, _)| *peer != self.me) {
-            if self.told.insert(*peer, position) != Some(position) {
-                messages.push(Message::Synced { run, position });
+        for (peer, messages) in bundles.iter_mut().filter(|(peer, _)| *peer != self.me) {
+            let synced = Message::Synced { run, position };
+            let timelines = messages.iter().rposition(|message| matches!(message, Message::Timelines(_)));
+            timelines.into_iter().for_each(|at| messages.insert(at + 1, synced.clone()));
+            if self.told.insert(*peer, position) != Some(position) && timelines != Some(0) {
+                messages.insert(0, synced);
             }
         }
     }

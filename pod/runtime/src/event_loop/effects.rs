@@ -5,7 +5,7 @@ use crate::clock::span;
 use crate::failpoint;
 use crate::metrics::Board;
 use kassa_contract::request::{Answer, Outcome};
-use kassa_node::{ClientId, Commit, Frames, Message, Reply, Round};
+use kassa_node::{Bundles, ClientId, Commit, Message, Reply, Round};
 use kassa_protocols::time::Time;
 use std::sync::Arc;
 use std::time::Instant;
@@ -61,15 +61,15 @@ impl EventLoop {
         hit_if(leaves_late, "late.after");
     }
 
-    /// Whether any of `frames` goes to another pod. The result only decides whether a test may crash the process around the send,
+    /// Whether any of `bundles` goes to another pod. The result only decides whether a test may crash the process around the send,
     /// so it is always `false` in a build without such crash sites (failpoints).
-    fn leaves(&self, frames: &Frames) -> bool {
-        failpoint::ENABLED && frames.iter().any(|(to, _)| *to != self.me)
+    fn leaves(&self, bundles: &Bundles) -> bool {
+        failpoint::ENABLED && bundles.iter().any(|(to, _)| *to != self.me)
     }
 
-    fn send(&mut self, frames: Frames, between: &str) {
+    fn send(&mut self, bundles: Bundles, between: &str) {
         let mut sent = false;
-        for (to, messages) in frames {
+        for (to, messages) in bundles {
             if to == self.me {
                 self.own_frames.push_back(messages);
             } else {

@@ -57,7 +57,7 @@ impl EventLoop {
                     }
                 }
                 Event::HandOver { done } => {
-                    self.leaving = Some(done);
+                    self.leaving = Some((now + self.node.hand_over_within(), done));
                     Input::HandOver
                 }
                 Event::Read(input) => input,

@@ -37,9 +37,6 @@ const JOURNAL_ENTRY_BYTES: u64 = 100;
 const WATERMARK_BYTES: u64 = 200;
 /// The factor by which messages and bodies grow when they are decoded.
 const DECODED_TIMES: u64 = 4;
-/// While a shard's snapshot is copied from another pod, its data is in memory four times: in the message, the shard, the write
-/// batch and the storage engine's memtable.
-const COPIED_TIMES: u64 = 4;
 
 /// Memory is scarce while the pod uses more than this share of what it may use. The rest leaves room for sudden bursts.
 const SCARCE_PERCENT: u64 = 60;
@@ -155,7 +152,7 @@ impl Limits {
         Self { api: kassa_api::Limits::default(), node, links: kassa_fabric::Room::USUAL }
     }
 
-    fn parts(&mut self, size: Size) -> [Part<'_>; 11] {
+    fn parts(&mut self, size: Size) -> [Part<'_>; 12] {
         let Self { api, node, links } = self;
         let Size { peers, shards, .. } = size;
         let part = |limit, each, least| Part { limit, each, least };
@@ -168,7 +165,8 @@ impl Limits {
             // the newer ones. A shard lets those older entries fill only a quarter of `history_bytes_max`, hence the 4.
             part(&mut node.history_bytes_max, (2 * shards).div_ceil(4), MIB),
             part(&mut node.journal_entries_max, shards * JOURNAL_ENTRY_BYTES, 1_024),
-            part(&mut node.copies_bytes_max, COPIED_TIMES, 4 * MIB),
+            part(&mut node.retained_bytes_max, 1, 12 * MIB),
+            part(&mut node.walks_bytes_max, 1, 4 * MIB),
             part(&mut links.inbox_bytes_max, DECODED_TIMES, 2 * MIB),
             // Each peer has a send queue, and a read buffer of the same size. The queue must hold the burst that all shards send
             // when a link comes up.
@@ -213,6 +211,8 @@ impl Limits {
         for part in self.parts(size) {
             *part.limit = usize::try_from(part.at(fits).0).expect("no more than it was");
         }
+        // The other half of a link's queue is for the largest message, and for the messages that no window counts.
+        self.node.in_flight_bytes_max = self.links.backlog_bytes_max / 2;
         Ok(true)
     }
 }

@@ -20,9 +20,9 @@ use tracing::{info, warn};
 
 /// Once a stopping pod no longer has to wait for other pods, the process exits within this time, even if something hangs.
 const STOP_MAX: Duration = Duration::from_millis(4_800);
-/// How long to wait for other pods to take over the shards that this pod leads. Healthy pods need tens of milliseconds. If the
-/// wait times out, the other pods elect new leaders once this pod is gone.
-const HAND_OVER_MAX: Duration = Duration::from_secs(1);
+/// The longest wait for other pods to take over the shards that this pod leads. It is enough for a round trip of 300 ms, and near
+/// pods give up sooner. If the wait times out, the other pods elect new leaders once this pod is gone.
+const HAND_OVER_MAX: Duration = Duration::from_secs(3);
 /// How often a stopping pod checks whether a shard would still lose its majority of replicas without this pod.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
@@ -119,7 +119,7 @@ impl Stop<'_> {
     }
 
     async fn hand_over(&self) {
-        if timeout(HAND_OVER_MAX, self.handle.hand_over()).await.is_err() {
+        if timeout(HAND_OVER_MAX, self.handle.hand_over()).await != Ok(true) {
             warn!("not everything that this pod leads could be handed over");
         }
     }

@@ -15,11 +15,11 @@ const ME: PodId = PodId(0);
 const OTHER: PodId = PodId(1);
 const NOW: Time = Time(1);
 
-fn replica(sets: &mut Union) -> Replica {
-    replica_with(LARGE_BUCKETS, sets)
+fn replica() -> Replica {
+    replica_with(LARGE_BUCKETS)
 }
 
-fn replica_with(large_buckets: usize, sets: &mut Union) -> Replica {
+fn replica_with(large_buckets: usize) -> Replica {
     let (shard, timing) = (Shard::new(Module::Order, 0), Timing::default());
     let config = Config {
         shard,
@@ -33,7 +33,7 @@ fn replica_with(large_buckets: usize, sets: &mut Union) -> Replica {
     };
     let mut replica = Replica::new(config, Durable::default());
     replica.recovered();
-    replica.surround(NOW, &Members::first(&[ME, OTHER]), &[], |_| true, sets);
+    replica.surround(NOW, &Members::first(&[ME, OTHER]), &[], |_| true);
     replica
 }
 
@@ -48,12 +48,12 @@ fn said(replica: &mut Replica) -> Option<Message> {
 #[test]
 fn a_member_whose_disk_is_heard_of_late_is_talked_to() {
     let mut sets = Union::default();
-    let mut replica = replica(&mut sets);
+    let mut replica = replica();
     replica.replaced(NOW, OTHER, 8);
     replica.follow(Ballot { round: 1, by: OTHER.into() });
     replica.handle(NOW, OTHER, Message::Owning { asks: true }, &mut sets);
     replica.out.send.clear();
-    replica.tick(NOW, &mut sets);
+    replica.tick(NOW);
     assert!(matches!(said(&mut replica), Some(Message::Compare(_))), "it is to catch up");
 }
 
@@ -61,12 +61,12 @@ fn a_member_whose_disk_is_heard_of_late_is_talked_to() {
 #[test]
 fn a_comparison_goes_on_though_the_owner_asks_again() {
     let mut sets = Union::default();
-    let mut replica = replica(&mut sets);
+    let mut replica = replica();
     replica.follow(Ballot { round: 1, by: OTHER.into() });
     let compares = [(); 2].map(|()| {
         replica.handle(NOW, OTHER, Message::Owning { asks: true }, &mut sets);
         replica.out.send.clear();
-        replica.tick(NOW, &mut sets);
+        replica.tick(NOW);
         matches!(said(&mut replica), Some(Message::Compare(_)))
     });
     assert_eq!(compares, [true, false]);
@@ -75,7 +75,7 @@ fn a_comparison_goes_on_though_the_owner_asks_again() {
 /// Compares, and is told by the owner of so many entities, each with a digest of 1.
 fn told_of(replica: &mut Replica, sets: &mut Union, entities: u64) {
     replica.out.send.clear();
-    replica.tick(NOW + Span::from_millis(60_000), sets);
+    replica.tick(NOW + Span::from_millis(60_000));
     let Some(Message::Compare(Compare { round, .. })) = said(replica) else { panic!("it compares") };
     let entities = (0..entities).map(|no| (Bytes::copy_from_slice(&no.to_be_bytes()), 1)).collect();
     let owning = Some(Ballot { round: 1, by: OTHER.into() });
@@ -88,11 +88,11 @@ fn told_of(replica: &mut Replica, sets: &mut Union, entities: u64) {
 fn only_the_owner_sends_everything() {
     const THIRD: PodId = PodId(2);
     let mut sets = Union::default();
-    let mut replica = replica(&mut sets);
-    replica.surround(NOW, &Members::first(&[ME, OTHER, THIRD]), &[], |_| true, &mut sets);
+    let mut replica = replica();
+    replica.surround(NOW, &Members::first(&[ME, OTHER, THIRD]), &[], |_| true);
     let now = NOW + Span::from_millis(60_000);
     replica.out.send.clear();
-    replica.tick(now, &mut sets);
+    replica.tick(now);
     let owner = Some(Ballot { round: 1, by: THIRD.into() });
     for (peer, message) in std::mem::take(&mut replica.out.send) {
         let Message::Compare(Compare { round, .. }) = message else { panic!("it compares") };
@@ -105,7 +105,7 @@ fn only_the_owner_sends_everything() {
     let [(THIRD, Message::Page { round, .. })] = asked[..] else { panic!("{asked:?}") };
     replica.handle(now, THIRD, Message::Contents { round, sets: Vec::new() }, &mut sets);
     replica.out.send.clear();
-    replica.tick(now + Span::from_millis(200), &mut sets);
+    replica.tick(now + Span::from_millis(200));
     let asked = std::mem::take(&mut replica.out.send);
     assert!(matches!(asked[..], [(OTHER, Message::Compare(_))]), "what it has besides: {asked:?}");
 }
@@ -113,7 +113,7 @@ fn only_the_owner_sends_everything() {
 #[test]
 fn a_replica_that_fetches_alone_asks_for_more_at_a_time() {
     let mut sets = Union::default();
-    let mut replica = replica(&mut sets);
+    let mut replica = replica();
     told_of(&mut replica, &mut sets, 2_000);
     let asked = [1, 1, 4, 1_000].map(|fetching| {
         let Some(Message::Page { round, count, .. }) = said(&mut replica) else { panic!("it asks") };
@@ -129,8 +129,8 @@ fn a_replica_that_fetches_alone_asks_for_more_at_a_time() {
 #[test]
 fn a_replica_that_waits_for_the_owner_ignores_an_overtaken_answer() {
     let mut sets = Union::default();
-    let mut replica = replica(&mut sets);
-    replica.tick(NOW + Span::from_millis(60_000), &mut sets);
+    let mut replica = replica();
+    replica.tick(NOW + Span::from_millis(60_000));
     let Some(Message::Compare(Compare { round, .. })) = said(&mut replica) else { panic!("it compares") };
     for seq in [2, 1] {
         let entities = (0..100_u64).map(|no| (Bytes::copy_from_slice(&no.to_be_bytes()), 1)).collect();
@@ -144,14 +144,14 @@ fn a_replica_that_waits_for_the_owner_ignores_an_overtaken_answer() {
 #[test]
 fn probes_wait_while_a_replica_lags() {
     let mut sets = Union::default();
-    let mut replica = replica_with(0, &mut sets);
+    let mut replica = replica_with(0);
     let mut now = NOW + Span::from_millis(60_000);
-    replica.tick(now, &mut sets);
+    replica.tick(now);
     let Some(Message::Compare(probe)) = said(&mut replica) else { panic!("it compares") };
     for lags in [true, false] {
         replica.lags = lags;
         now = now + Span::from_millis(1_000);
-        replica.tick(now, &mut sets);
+        replica.tick(now);
         assert_eq!(matches!(said(&mut replica), Some(Message::Compare(_))), !lags, "it probes");
         replica.handle(now, OTHER, Message::Compare(probe.clone()), &mut sets);
         assert_eq!(matches!(said(&mut replica), Some(Message::Compared(_))), !lags, "it answers");
@@ -161,14 +161,14 @@ fn probes_wait_while_a_replica_lags() {
 /// A bucket gets one receipt after the other, and its digest counts them. Gives the probe that ends the comparison.
 fn probes_needed(own: impl Fn(u64) -> u64, theirs: impl Fn(u64) -> u64) -> Option<u64> {
     let mut sets = Union::default();
-    let mut replica = replica_with(0, &mut sets);
+    let mut replica = replica_with(0);
     let (bucket, owning) = (bucket_of(b"order"), Some(Ballot { round: 1, by: OTHER.into() }));
     (1..=10).find(|&probe| {
         for before in replica.digests()[usize::from(bucket)]..own(probe) {
             replica.derived(b"order", Merged { changed: true, before, after: before + 1 });
         }
         let now = NOW + Span::from_millis(60_000 * probe);
-        replica.tick(now, &mut sets);
+        replica.tick(now);
         let Some(Message::Compare(Compare { round, .. })) = said(&mut replica) else { panic!("it probes") };
         let more = vec![(bucket, theirs(probe))];
         let compared = Compared { round, seq: 0, owning, entities: Vec::new(), more };

@@ -182,6 +182,9 @@ impl World {
         let replica = state.replica.as_mut()?;
         replica.follow(state.promised);
         let seq = input(replica, now, &mut state.sets);
+        for peer in replica.unsent().collect::<Vec<_>>() {
+            replica.send_batch(now, peer, usize::MAX, &mut state.sets);
+        }
         let mut fx = std::mem::take(&mut replica.out);
         if let (Some(read), Some(ticket)) = (self.reading.take(), seq) {
             state.reads.entry(ticket).or_default().push(read);
@@ -354,8 +357,8 @@ impl World {
     }
 
     pub fn tick(&mut self, pod: PodId) {
-        self.step(pod, |replica, now, sets| {
-            replica.tick(now, sets);
+        self.step(pod, |replica, now, _| {
+            replica.tick(now);
             None
         });
     }
@@ -374,8 +377,8 @@ impl World {
             self.up.remove(&(from, to));
             self.links.remove(&(from, to));
         }
-        self.step(from, |replica, now, sets| {
-            replica.link(now, to, up, sets);
+        self.step(from, |replica, now, _| {
+            replica.link(now, to, up);
             None
         });
     }

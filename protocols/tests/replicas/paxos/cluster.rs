@@ -155,6 +155,7 @@ impl Cluster {
         let now = self.now;
         let replica = self.pod(id).replica.as_mut()?;
         let result = step(replica, now);
+        replica.send_all_entries(now);
         let fx = std::mem::take(&mut replica.out);
         self.absorb(id, fx, None);
         Some(result)
@@ -285,6 +286,7 @@ impl Cluster {
         let Some(replica) = self.pod(id).replica.as_mut() else { return };
         replica.snapshot_begun(now);
         if replica.install(now, durable) {
+            replica.send_all_entries(now);
             let fx = std::mem::take(&mut replica.out);
             self.note(format!("{id} installs a snapshot at {}", durable.applied));
             self.pod(id).state.clone_from(&state);

@@ -178,6 +178,7 @@ impl Voter {
 
     fn step_at(&mut self, now: Time, out: &mut Out<Self>, step: impl FnOnce(&mut Replica, Time)) {
         step(&mut self.replica, now);
+        self.replica.send_all_entries(now);
         let fx = std::mem::take(&mut self.replica.out);
         self.follow(fx, out);
     }
@@ -309,6 +310,7 @@ impl Voter {
     fn stand(&mut self, out: &mut Out<Self>) {
         for _ in 0..2 {
             self.replica.tick(LATER);
+            self.replica.send_all_entries(LATER);
             let mut fx = std::mem::take(&mut self.replica.out);
             let asked = fx.send_early.iter().filter_map(|(to, message)| match message {
                 Message::PreVote { poll, .. } => Some((*to, *poll)),

@@ -5,131 +5,159 @@ use crate::io::message::{Message, Part};
 use crate::shards::Shards;
 use crate::wal::Wal;
 use kassa_protocols::ids::{PodId, Shard};
-use kassa_protocols::tables::Difference;
-use kassa_protocols::time::Time;
+use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
 
-/// Stored as the next expected chunk number when the link to a snapshot's sender breaks. No chunk has this number, so all further
-/// chunks are rejected.
-const NO_MORE: u32 = u32::MAX;
+/// The most snapshots that arrive at once. Each takes room on the disk beside the records that it is to replace.
+const ARRIVING_MAX: usize = 4;
+/// A snapshot makes way for another one if its sender has been silent for this long.
+const STALLED_AFTER: Span = Span::from_millis(10_000);
+/// After a snapshot has filled the disk, no other begins for this long, unless the disk gets more room than that one had.
+const NO_ROOM_PAUSE: Span = Span::from_millis(60_000);
 
+#[derive(Default)]
 pub struct Receiving {
-    /// The memory limit for all incoming snapshots. Each keeps only the records that differ from the local replica's.
-    bytes_max: usize,
     arriving: BTreeMap<Shard, Arriving>,
-    too_large: Option<Shard>,
+    /// The shards whose last snapshot has found no room on the disk.
+    without_room: BTreeMap<Shard, NoRoom>,
+    /// For each peer whose link is down, the snapshot that was then arriving from it.
+    broken: BTreeMap<PodId, (Shard, u64)>,
 }
 
 struct Arriving {
     from: PodId,
     number: u64,
     next: u32,
+    heard_at: Time,
     /// How far the replica here had applied its log when the snapshot began.
     applied: u64,
-    /// How the snapshot differs from the local replica's records. `None` if the replica writes the chunks as they come.
-    difference: Option<Difference>,
+    /// The room on the disk when the snapshot began.
+    spare_bytes: u64,
 }
 
-/// What became of a chunk.
-#[derive(PartialEq, Eq)]
-enum Taken {
-    /// The previous chunk is missing, or the snapshot is no longer usable.
-    Unexpected,
-    /// The replica has to delete the chunks of an earlier snapshot first.
-    NotYet,
-    Stored,
-    /// The chunk was the last one, and the replica now has the snapshot's state.
-    Installed,
+struct NoRoom {
+    since: Time,
+    /// The room that was not enough.
+    spare_bytes: u64,
+}
+
+/// The parts of a pod that a snapshot changes.
+pub struct Receiver<'a> {
+    pub shards: &'a mut Shards,
+    pub wal: &'a mut Wal,
+    pub out: &'a mut RoundBuffer,
 }
 
 impl Receiving {
-    pub const fn new(bytes_max: usize) -> Self {
-        Self { bytes_max, arriving: BTreeMap::new(), too_large: None }
+    /// A shard whose snapshot waits for room on the disk.
+    pub fn waits_for_room(&self) -> Option<Shard> {
+        self.without_room.keys().next().copied()
     }
 
-    /// A shard whose incoming snapshot was abandoned because it exceeded the memory limit.
-    pub const fn too_large(&self) -> Option<Shard> {
-        self.too_large
-    }
-
-    /// Drops the incoming snapshot of a shard that has left this pod.
-    pub fn forget(&mut self, shard: Shard) {
-        self.arriving.remove(&shard);
-    }
-
-    /// Takes a chunk and acknowledges it, or has the sender begin again. Says whether the chunk was the expected one.
-    pub fn handle_chunk(
-        &mut self,
-        now: Time,
-        (from, chunk): (PodId, Part),
-        shards: &mut Shards,
-        wal: &mut Wal,
-        out: &mut RoundBuffer,
-    ) -> bool {
+    /// Takes a chunk and acknowledges it, or has the sender give up. Says whether the chunk was taken.
+    pub fn handle_chunk(&mut self, now: Time, from: PodId, chunk: Part, pod: &mut Receiver) -> bool {
         let Part { shard, copy, no, .. } = chunk;
-        let taken = self.take(now, from, chunk, shards);
-        shards.take_effects_of(shard, out);
-        // Wait for a checkpoint only after the last chunk. Earlier chunks need not be durable, since a partial snapshot is never
-        // used.
-        if taken == Taken::Installed {
-            wal.checkpoint_now(shard);
-        }
-        let next = matches!(taken, Taken::Stored | Taken::Installed).then(|| no + 1);
-        out.send_after_sync(from, Message::Copied { shard, copy, next });
-        taken != Taken::Unexpected
-    }
-
-    fn take(&mut self, now: Time, from: PodId, chunk: Part, shards: &mut Shards) -> Taken {
-        let Part { shard, copy: number, no, records, position } = chunk;
-        let Some(group) = shards.group_mut(shard) else { return Taken::Unexpected };
-        let applied = group.replica().applied();
         if no == 0 {
-            // The module keeps some state only in memory, such as open transactions. Write it to the records now. Otherwise a
-            // checkpoint would do so later, and change the local records while the snapshot is being compared with them.
-            group.save_deferred();
-            let difference = (!group.takes_chunks()).then(Difference::default);
-            self.arriving.insert(shard, Arriving { from, number, next: 0, applied, difference });
+            self.begin(now, from, &chunk, pod);
         }
-        if self.arriving.get(&shard).is_none_or(|it| (it.from, it.number, it.next) != (from, number, no)) {
-            return Taken::Unexpected;
-        }
-        // The snapshot is taken out of `arriving` here, so a return that does not put it back abandons the transfer.
-        let is_current = |it: &Arriving| it.applied == applied;
-        let Some(mut arriving) = self.arriving.remove(&shard).filter(is_current) else {
-            return Taken::Unexpected;
-        };
-        if let Some(difference) = &mut arriving.difference {
-            difference.add(group.state(), records);
-            let others =
-                self.arriving.values().filter_map(|it| it.difference.as_ref()).map(Difference::bytes);
-            if difference.bytes() + others.sum::<usize>() > self.bytes_max {
-                self.too_large = Some(shard);
-                return Taken::Unexpected;
-            }
-        } else if !group.take_chunk(no == 0, records) {
-            return Taken::NotYet;
-        }
-        group.replica_mut().snapshot_begun(now);
-        let Some(position) = position else {
-            self.arriving.insert(shard, Arriving { next: no + 1, ..arriving });
-            return Taken::Stored;
-        };
-        self.too_large.take_if(|given_up| *given_up == shard);
-        let is_installed = group.install(now, arriving.difference, *position);
-        shards.payment_of(shard).into_iter().for_each(|payment| payment.restart_overwritten());
-        if is_installed { Taken::Installed } else { Taken::Stored }
+        let is_taken = self.take(now, from, chunk, pod);
+        pod.shards.take_effects_of(shard, pod.out);
+        pod.out.send_after_sync(from, Message::Copied { shard, copy, next: is_taken.then(|| no + 1) });
+        is_taken
     }
 
-    /// Abandons the incoming snapshots from `peer`, because the link to that peer went down or came up.
-    pub fn link(&mut self, peer: PodId, up: bool, out: &mut RoundBuffer) {
-        for (&shard, arriving) in self.arriving.iter_mut().filter(|(_, it)| it.from == peer) {
-            (arriving.difference, arriving.next) = (None, NO_MORE);
-            if up {
-                // Tell the sender to start again. Each direction has its own connection, so the sender may not have noticed the
-                // break, and may still wait for a lost acknowledgement.
-                out.send_after_sync(peer, Message::Copied { shard, copy: arriving.number, next: None });
-            }
+    /// Adds a snapshot to those that are arriving, if the pod can take it now.
+    fn begin(&mut self, now: Time, from: PodId, first: &Part, pod: &mut Receiver) {
+        let shard = first.shard;
+        // A pod sends one snapshot at a time, so it has given up any earlier one.
+        self.abandon_where(pod, |_, it| it.from == from);
+        let is_full = self.arriving.len() >= ARRIVING_MAX;
+        self.abandon_where(pod, |of, it| (is_full || of == shard) && now.since(it.heard_at) >= STALLED_AFTER);
+        let Some(replica) = pod.shards.group(shard).map(|group| group.replica()) else { return };
+        // The request for this snapshot may have waited in the sender's queue while the replica has caught up.
+        let is_needless = replica.lacks() == Some(0);
+        let is_busy = self.arriving.contains_key(&shard) || self.arriving.len() >= ARRIVING_MAX;
+        // The staged copy must be empty, and not in use.
+        let is_taken = pod.wal.is_clearing(shard.staged()) || pod.shards.is_switching(shard);
+        let spare_bytes = pod.shards.spare_bytes(shard);
+        let is_hopeless = |it: &NoRoom| now.since(it.since) < NO_ROOM_PAUSE && spare_bytes <= it.spare_bytes;
+        if !(is_needless || is_busy || is_taken || self.without_room.get(&shard).is_some_and(is_hopeless)) {
+            let (number, applied) = (first.copy, replica.applied());
+            self.arriving
+                .insert(shard, Arriving { from, number, next: 0, heard_at: now, applied, spare_bytes });
         }
-        self.arriving.retain(|_, arriving| !up || arriving.from != peer);
+    }
+
+    fn take(&mut self, now: Time, from: PodId, chunk: Part, pod: &mut Receiver) -> bool {
+        let Part { shard, copy, no, records, position } = chunk;
+        let Some(arriving) = self.arriving.get_mut(&shard).filter(|it| (it.from, it.number) == (from, copy))
+        else {
+            return false;
+        };
+        let has_room = pod.shards.spare_bytes(shard) > 0;
+        if !has_room {
+            self.without_room.insert(shard, NoRoom { since: now, spare_bytes: arriving.spare_bytes });
+        }
+        if arriving.next != no || !has_room || arriving.is_overtaken(shard, pod.shards) {
+            self.abandon(shard, pod);
+            return false;
+        }
+        (arriving.next, arriving.heard_at) = (no + 1, now);
+        pod.shards.stage(shard, records);
+        pod.shards.group_mut(shard).into_iter().for_each(|group| group.replica_mut().snapshot_begun(now));
+        match position {
+            // Wait for a checkpoint only after the last chunk. Earlier chunks need not be durable, since a partial snapshot is
+            // never used.
+            Some(position) if pod.shards.install(now, shard, *position) => {
+                pod.wal.checkpoint_now(shard);
+                self.arriving.remove(&shard);
+                self.without_room.remove(&shard);
+            }
+            Some(_) => self.abandon(shard, pod),
+            None => {}
+        }
+        true
+    }
+
+    /// Forgets what concerns shards that have caught up from the log.
+    pub fn tick(&mut self, pod: &mut Receiver) {
+        self.without_room.retain(|&shard, _| pod.shards.lag(shard).is_some());
+        let overtaken = self.arriving.iter().find(|(shard, it)| it.is_overtaken(**shard, pod.shards));
+        if let Some((&shard, _)) = overtaken {
+            self.abandon(shard, pod);
+        }
+    }
+
+    /// Abandons the snapshot from `peer`, because the link to that peer went down or came up.
+    pub fn link(&mut self, peer: PodId, up: bool, pod: &mut Receiver) {
+        if let Some((&shard, arriving)) = self.arriving.iter().find(|(_, it)| it.from == peer) {
+            self.broken.insert(peer, (shard, arriving.number));
+            self.abandon(shard, pod);
+        }
+        if up && let Some((shard, copy)) = self.broken.remove(&peer) {
+            // Tell the sender to start again. Each direction has its own connection, so the sender may not have noticed the
+            // break, and may still wait for a lost acknowledgement.
+            pod.out.send_after_sync(peer, Message::Copied { shard, copy, next: None });
+        }
+    }
+
+    /// Drops the snapshot of a shard, and deletes its staged copy.
+    pub fn abandon(&mut self, shard: Shard, pod: &mut Receiver) {
+        self.arriving.remove(&shard);
+        pod.shards.unstage(shard);
+        pod.wal.clear_staged(shard);
+    }
+
+    fn abandon_where(&mut self, pod: &mut Receiver, is_over: impl Fn(Shard, &Arriving) -> bool) {
+        while let Some((&shard, _)) = self.arriving.iter().find(|(shard, it)| is_over(**shard, it)) {
+            self.abandon(shard, pod);
+        }
+    }
+}
+
+impl Arriving {
+    /// Whether the replica has got log entries since the snapshot began, and so may not need it.
+    fn is_overtaken(&self, shard: Shard, shards: &Shards) -> bool {
+        shards.group(shard).is_none_or(|group| group.replica().applied() != self.applied)
     }
 }

@@ -4,6 +4,7 @@ use crate::config::Limits;
 use crate::group::{META, Replicated};
 use crate::io::RoundBuffer;
 use crate::io::message::{Message, Part};
+use crate::io::window::Window;
 use crate::shards::Shards;
 use bytes::Bytes;
 use kassa_protocols::ids::{PodId, Shard};
@@ -12,9 +13,11 @@ use kassa_protocols::tables::Change;
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, VecDeque};
 
-/// A snapshot is abandoned if the receiver acknowledges nothing for this long. Acknowledgements travel on a separate connection,
-/// which may break without the sender noticing. The time-out is long because installing a large snapshot takes seconds.
+/// A snapshot is abandoned if the receiver has got its chunks, and acknowledges none for this long. Acknowledgements travel on a
+/// separate connection, which may break without the sender noticing. The time-out is long because a disk may stall for seconds.
 const SILENCE_MAX: Span = Span::from_millis(10_000);
+/// For each such span of a link's round trip, `copy_window` more chunks may be unacknowledged.
+const COPY_WINDOW_LASTS: Span = Span::from_millis(10);
 
 pub struct Sending {
     limits: Limits,
@@ -31,7 +34,10 @@ struct Snapshot {
     number: u64,
     sent: u32,
     acknowledged: u32,
-    heard_at: Time,
+    /// The link's position after the last chunk.
+    sent_until: u64,
+    /// Since when the receiver could have acknowledged a further chunk.
+    awaited_since: Time,
     /// The records that are left to send, and the log position whose state the snapshot shows. `None` until the whole shard has
     /// been read.
     end: Option<(VecDeque<Change>, Durable)>,
@@ -45,14 +51,7 @@ impl Sending {
     }
 
     /// Queues a snapshot of the shard for a peer that cannot catch up from the log.
-    pub fn enqueue(
-        &mut self,
-        now: Time,
-        shard: Shard,
-        peer: PodId,
-        shards: &mut Shards,
-        out: &mut RoundBuffer,
-    ) {
+    pub fn enqueue(&mut self, shard: Shard, peer: PodId) {
         if self.current.get(&peer).is_some_and(|current| current.shard == shard) {
             return;
         }
@@ -60,35 +59,40 @@ impl Sending {
         if !queue.contains(&shard) {
             queue.push_back(shard);
         }
-        self.send_chunks(now, peer, shards, out);
     }
 
-    /// A peer has all chunks below `next`. If `next` is `None`, the snapshot has to begin again.
+    /// A peer has all chunks below `next`. If `next` is `None`, the peer has given the snapshot up.
     pub fn handle_ack(
         &mut self,
         now: Time,
         peer: PodId,
         (shard, number, next): (Shard, u64, Option<u32>),
         shards: &mut Shards,
-        out: &mut RoundBuffer,
     ) {
         let is_meant = |it: &&mut Snapshot| (it.shard, it.number) == (shard, number);
         let Some(current) = self.current.get_mut(&peer).filter(is_meant) else { return };
-        current.heard_at = now;
+        current.awaited_since = now;
         current.acknowledged = current.acknowledged.max(next.unwrap_or_default().min(current.sent));
         if next.is_none() || current.is_sent() && current.acknowledged == current.sent {
             self.end(now, peer, next.is_some(), shards);
         }
-        self.send_chunks(now, peer, shards, out);
     }
 
-    /// Gives up the snapshots whose receivers are silent.
-    pub fn tick(&mut self, now: Time, shards: &mut Shards, out: &mut RoundBuffer) {
-        let silent = self.current.iter().filter(|(_, current)| now.since(current.heard_at) >= SILENCE_MAX);
-        for peer in silent.map(|(&peer, _)| peer).collect::<Vec<_>>() {
-            self.end(now, peer, false, shards);
-            self.send_chunks(now, peer, shards, out);
+    /// Gives up the snapshots whose receivers are silent, and those that take too much memory.
+    pub fn tick(&mut self, now: Time, shards: &mut Shards, out: &RoundBuffer) {
+        let bytes_max = self.walk_bytes_max();
+        let mut failed = Vec::new();
+        for (&peer, current) in &mut self.current {
+            let has_arrived =
+                out.windows().get(&peer).is_none_or(|window| window.has_arrived(current.sent_until));
+            if !has_arrived || current.acknowledged == current.sent {
+                current.awaited_since = now;
+            }
+            if now.since(current.awaited_since) >= SILENCE_MAX || current.walk_bytes(shards) > bytes_max {
+                failed.push(peer);
+            }
         }
+        failed.into_iter().for_each(|peer| self.end(now, peer, false, shards));
     }
 
     /// Ends all snapshots for a peer. Its replicas ask again for what they still lack.
@@ -97,26 +101,62 @@ impl Sending {
         self.queues.remove(&peer);
     }
 
-    /// Sends a peer further chunks, until `copy_window` of them are unacknowledged.
-    fn send_chunks(&mut self, now: Time, peer: PodId, shards: &mut Shards, out: &mut RoundBuffer) {
-        loop {
-            let Some(current) = self.current.get_mut(&peer) else {
-                let Some(shard) = self.queues.get_mut(&peer).and_then(VecDeque::pop_front) else { return };
-                self.number += 1;
-                let number = self.number;
-                shards.group_mut(shard).into_iter().for_each(|group| group.state_mut().begin_walk(number));
-                let new = Snapshot { shard, number, sent: 0, acknowledged: 0, heard_at: now, end: None };
-                self.current.insert(peer, new);
-                continue;
-            };
-            if current.is_sent() || current.sent - current.acknowledged >= self.limits.copy_window {
-                return;
-            }
-            match current.next_chunk(shards.group_mut(current.shard), peer, self.limits.copy_part_bytes) {
-                Some(chunk) => out.send_after_sync(peer, Message::Copy(chunk)),
-                None => self.end(now, peer, false, shards),
-            }
+    /// Whether a chunk for the peer waits only for room in the `window` of its link.
+    pub fn has_chunk(&self, peer: PodId, window: &Window) -> bool {
+        let Some(current) = self.current.get(&peer) else {
+            return self.queues.get(&peer).is_some_and(|queue| !queue.is_empty());
+        };
+        // The receiver may refuse the snapshot, so the first chunk goes alone.
+        let chunks_max = match current.acknowledged {
+            0 => 1,
+            _ => u64::from(self.limits.copy_window) * (1 + window.distance().0 / COPY_WINDOW_LASTS.0),
+        };
+        !current.is_sent() && u64::from(current.sent - current.acknowledged) < chunks_max
+    }
+
+    /// Sends a peer its next chunk, of about `bytes_max`.
+    pub fn send_chunk(
+        &mut self,
+        now: Time,
+        peer: PodId,
+        bytes_max: usize,
+        shards: &mut Shards,
+        out: &mut RoundBuffer,
+    ) {
+        if !self.current.contains_key(&peer) {
+            self.begin(now, peer, shards);
         }
+        let walk_bytes_max = self.walk_bytes_max();
+        let Some(current) = self.current.get_mut(&peer) else { return };
+        let Some(chunk) =
+            current.next_chunk(shards.group_mut(current.shard), peer, bytes_max, walk_bytes_max)
+        else {
+            return self.end(now, peer, false, shards);
+        };
+        // A chunk has only chosen data, which is on a majority of the disks whatever becomes of this round.
+        out.send_before_sync(peer, Message::Copy(chunk));
+        current.sent_until = out.window(peer).map_or(0, |window| window.position());
+    }
+
+    /// Begins the next snapshot for a peer. Shards that cannot commit without that peer go first.
+    fn begin(&mut self, now: Time, peer: PodId, shards: &mut Shards) {
+        let Some(queue) = self.queues.get_mut(&peer) else { return };
+        let is_stalled =
+            |&shard: &Shard| shards.group(shard).is_some_and(|it| it.replica().waits_for(now, peer));
+        let Some(shard) = queue.remove(queue.iter().position(is_stalled).unwrap_or(0)) else { return };
+        self.number += 1;
+        let number = self.number;
+        shards.group_mut(shard).into_iter().for_each(|group| group.state_mut().begin_walk(number));
+        let new = Snapshot {
+            shard,
+            number,
+            sent: 0,
+            acknowledged: 0,
+            sent_until: 0,
+            awaited_since: now,
+            end: None,
+        };
+        self.current.insert(peer, new);
     }
 
     fn end(&mut self, now: Time, peer: PodId, has_arrived: bool, shards: &mut Shards) {
@@ -129,6 +169,16 @@ impl Sending {
             group.replica_mut().snapshot_given_up(now, peer);
         }
     }
+
+    /// The memory that each snapshot may take.
+    fn walk_bytes_max(&self) -> usize {
+        self.limits.walks_bytes_max / self.current.len().max(1)
+    }
+
+    /// The memory in which the snapshots note the keys that have changed.
+    pub fn walks_bytes(&self, shards: &Shards) -> usize {
+        self.current.values().map(|current| current.walk_bytes(shards)).sum()
+    }
 }
 
 impl Snapshot {
@@ -136,21 +186,26 @@ impl Snapshot {
         self.end.as_ref().is_some_and(|(left, _)| left.is_empty())
     }
 
-    /// Builds the next chunk. `None` if the snapshot must be abandoned, because the shard has left this pod or changes faster
-    /// than it is read.
+    fn walk_bytes(&self, shards: &Shards) -> usize {
+        shards.group(self.shard).and_then(|group| group.state().walk_bytes(self.number)).unwrap_or(0)
+    }
+
+    /// Builds the next chunk. `None` if the snapshot must be abandoned, because the shard has left this pod or was itself replaced
+    /// by a snapshot.
     fn next_chunk(
         &mut self,
         group: Option<&mut dyn Replicated>,
         peer: PodId,
         bytes_max: usize,
+        walk_bytes_max: usize,
     ) -> Option<Part> {
         let (shard, copy, no) = (self.shard, self.number, self.sent);
         self.sent += 1;
         if self.end.is_none() {
             let group = group?;
-            let page = group.state_mut().walk_page(copy, bytes_max)?;
-            let records = page.records.into_iter().map(|(key, value)| (key, Some(value)));
-            if !page.at_end {
+            let chunk = group.state_mut().walk_on(copy, bytes_max, walk_bytes_max)?;
+            let records = chunk.records.into_iter();
+            if !chunk.may_end {
                 let records = records.filter(is_copied).collect();
                 return Some(Part { shard, copy, no, records, position: None });
             }

@@ -1,7 +1,7 @@
 //! Changes the members of a payment shard, and keeps its cart shard on the same pods.
 
 use super::PaymentShard;
-use crate::group::{Lag, MoveRules, Replicated, Snapshots};
+use crate::group::{Lag, MoveRules, Replicated};
 use crate::io::RoundBuffer;
 use kassa_protocols::ids::Member;
 use kassa_protocols::time::{Span, Time};
@@ -30,7 +30,8 @@ impl PaymentShard {
     /// entry until it has payment's records.
     pub fn fetch_carts_first(&mut self, now: Time) {
         let group = self.service.group_mut();
-        if !group.takes_chunks() || group.replica().is_member() || self.carts.replica.has_caught_up() {
+        if group.replica().applied() > 0 || group.replica().is_member() || self.carts.replica.has_caught_up()
+        {
             return;
         }
         if self.carts.replica.fetches() {

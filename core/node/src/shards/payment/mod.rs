@@ -357,11 +357,7 @@ impl PaymentShard {
     /// itself.
     fn derive_receipts(&mut self) {
         let group = self.service.group_mut();
-        for key in group.state_mut().take_changed() {
-            let Some(payments) = group.state_mut().read(&key, payment::cart_payments) else { continue };
-            let Some((_, order)) = payment::cart_of_key(&key) else { continue };
-            self.carts.receipts(&order, &payments);
-        }
+        self.carts.derive_receipts(group.state_mut());
         if group.replica().applied() > 0 {
             self.carts.fetched = None;
         }

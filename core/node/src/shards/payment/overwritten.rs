@@ -5,7 +5,7 @@
 //! old ones.
 
 use super::PaymentShard;
-use crate::group::{Replicated, Snapshots};
+use crate::group::Replicated;
 use bytes::Bytes;
 use kassa_protocols::ids::Incarnation;
 use kassa_protocols::tables::Change;
@@ -31,10 +31,6 @@ impl PaymentShard {
     /// Scans one more page for the payment records of carts that newer test data has replaced. Returns their deletions, for the
     /// checkpoint that the caller is about to build.
     pub fn drop_overwritten(&mut self) -> Vec<Change> {
-        // Do not scan while a snapshot may be arriving, since installing the snapshot restarts the scan.
-        if self.service.group().takes_chunks() {
-            return Vec::new();
-        }
         let newest = |batches: &[BatchRecord]| batches.iter().map(|batch| batch.incarnation).max();
         let Some((batches, after)) = self.overwritten.pass.take() else {
             // The current checkpoint may still write records of replaced carts to the tables. So only prepare the scan now, and

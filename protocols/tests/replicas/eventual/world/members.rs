@@ -37,8 +37,8 @@ impl World {
         let members = *self.members(pod);
         let others: Vec<PodId> = self.ids().into_iter().filter(|id| !members.has_pod(*id)).collect();
         let up = self.up.clone();
-        self.step(pod, |replica, now, sets| {
-            replica.surround(now, &members, &others, |other| up.contains(&(pod, other)), sets);
+        self.step(pod, |replica, now, _| {
+            replica.surround(now, &members, &others, |other| up.contains(&(pod, other)));
             None
         });
     }

@@ -1,4 +1,4 @@
-//! Sorts a round's messages into frames, one for each receiver.
+//! Sorts a round's messages into bundles, one for each receiver.
 
 use super::message::{Ack, Message};
 use kassa_protocols::ids::PodId;
@@ -7,12 +7,12 @@ use kassa_protocols::ids::PodId;
 /// of three pods leads 16 shards.
 const ACKS_EXPECTED: usize = 16;
 
-/// One frame (a list of messages) for each receiving pod, sorted by pod. A new frame has the capacity `MESSAGES_EXPECTED`, so
+/// One bundle for each receiving pod, sorted by pod. A new bundle has the capacity `MESSAGES_EXPECTED`, so
 /// that it rarely has to grow.
 #[derive(Debug, Default)]
-pub struct FrameBuffer<const MESSAGES_EXPECTED: usize>(Vec<(PodId, Vec<Message>)>);
+pub struct BundleBuffer<const MESSAGES_EXPECTED: usize>(Vec<(PodId, Vec<Message>)>);
 
-impl<const MESSAGES_EXPECTED: usize> FrameBuffer<MESSAGES_EXPECTED> {
+impl<const MESSAGES_EXPECTED: usize> BundleBuffer<MESSAGES_EXPECTED> {
     /// The messages for the pod `to`.
     pub fn to(&mut self, to: PodId) -> &mut Vec<Message> {
         let at = self.0.binary_search_by_key(&to, |(pod, _)| *pod).unwrap_or_else(|at| {
@@ -22,7 +22,7 @@ impl<const MESSAGES_EXPECTED: usize> FrameBuffer<MESSAGES_EXPECTED> {
         &mut self.0[at].1
     }
 
-    /// Appends a Paxos acknowledgement to the frame for `to`. Consecutive acknowledgements are merged into one message.
+    /// Appends a Paxos acknowledgement to the bundle for `to`. Consecutive acknowledgements are merged into one message.
     ///
     /// They are never merged across another message, since Paxos expects a replica's messages in the order sent.
     pub fn push_ack(&mut self, to: PodId, ack: Ack) {
@@ -56,13 +56,13 @@ mod tests {
         let shard = |no| Shard::new(Module::Stock, no);
         let ack = |no| Ack { shard: shard(no), replica: 4, ballot: Ballot::ZERO, accepted: 9, unapplied: 2 };
         let alone = |no| Message::Paxos { shard: shard(no), replica: 4, message: ack(no).to_paxos() };
-        let mut frames = FrameBuffer::<1>::default();
+        let mut bundles = BundleBuffer::<1>::default();
         for (to, no) in [(2, 0), (1, 1), (2, 2), (2, 3)] {
-            frames.push_ack(PodId(to), ack(no));
+            bundles.push_ack(PodId(to), ack(no));
         }
-        frames.to(PodId(2)).push(Message::Pong(Time(0)));
-        frames.push_ack(PodId(2), ack(4));
+        bundles.to(PodId(2)).push(Message::Pong(Time(0)));
+        bundles.push_ack(PodId(2), ack(4));
         let to_2 = vec![Message::Acks(vec![ack(0), ack(2), ack(3)]), Message::Pong(Time(0)), alone(4)];
-        assert_eq!(frames.take(), [(PodId(1), vec![alone(1)]), (PodId(2), to_2)]);
+        assert_eq!(bundles.take(), [(PodId(1), vec![alone(1)]), (PodId(2), to_2)]);
     }
 }

@@ -1,0 +1,100 @@
+use super::*;
+use kassa_protocols::ids::Module;
+
+const SHARD: Shard = Shard::new(Module::Stock, 0);
+const MBIT: u64 = 125_000;
+const SECOND_US: u64 = 1_000_000;
+
+fn window() -> Window {
+    Window::new(Time(0), &Limits::default())
+}
+
+/// Lets `senders` fill one link of `rate` bytes a second for a minute. `round_trip_ms` gives its round trip at each second.
+/// Returns, for the second half of that minute, the percentage of the rate that was used, and the longest queue in milliseconds.
+fn fill(senders: usize, rate: u64, round_trip_ms: impl Fn(u64) -> u64) -> (u64, u64) {
+    let mut windows: Vec<Window> = (0..senders).map(|_| window()).collect();
+    let mut answers: VecDeque<(u64, usize, Time)> = VecDeque::new();
+    let (mut free_at_us, mut carried, mut longest_us) = (0, 0, 0);
+    for now_us in (0..60 * SECOND_US).step_by(1_000) {
+        while let Some((_, sender, sent)) = answers.pop_front_if(|(at_us, ..)| *at_us <= now_us) {
+            windows[sender].handle_answer(Time(now_us), sent);
+        }
+        for (sender, window) in windows.iter_mut().enumerate() {
+            window.wait(Turn::Chunk);
+            while let Some(turn) = window.next_turn() {
+                let bytes = window.turn_bytes().min(Limits::default().copy_part_bytes);
+                window.count(bytes);
+                window.wait(turn);
+                free_at_us = free_at_us.max(now_us) + bytes as u64 * SECOND_US / rate;
+                let marker = window.mark(Time(now_us), true).expect("a turn is marked");
+                answers.push_back((free_at_us + 1_000 * round_trip_ms(now_us / SECOND_US), sender, marker));
+                if now_us >= 30 * SECOND_US {
+                    carried += bytes as u64;
+                    longest_us = longest_us.max(free_at_us - now_us);
+                }
+            }
+            window.end_round();
+        }
+    }
+    (100 * carried / (30 * rate), longest_us / 1_000)
+}
+
+#[test]
+fn a_link_stays_busy_and_its_queue_short() {
+    for (senders, mbit, round_trip_ms) in
+        [(1, 2, 1), (2, 2, 1), (4, 4, 1), (2, 4, 300), (1, 100, 1), (1, 100, 300)]
+    {
+        let (used_percent, queue_ms) = fill(senders, mbit * MBIT, |_| round_trip_ms);
+        let case =
+            format!("{senders} at {mbit} Mbit/s and {round_trip_ms} ms: {used_percent} %, {queue_ms} ms");
+        println!("{case}");
+        assert!(used_percent >= 80 && queue_ms < 250 + round_trip_ms, "{case}");
+    }
+}
+
+#[test]
+fn a_link_that_gets_longer_is_not_throttled() {
+    let (used_percent, _) = fill(1, 100 * MBIT, |second| if second < 5 { 1 } else { 300 });
+    assert!(used_percent >= 80, "{used_percent} %");
+}
+
+#[test]
+fn proposals_pass_a_full_window_and_one_large_message_only_delays_them() {
+    let mut window = window();
+    window.count(Limits::default().in_flight_bytes_min);
+    [Turn::Chunk, Turn::Entries(SHARD), Turn::Proposals(SHARD)]
+        .into_iter()
+        .for_each(|turn| window.wait(turn));
+    assert_eq!([window.next_turn(), window.next_turn()], [Some(Turn::Proposals(SHARD)), None]);
+    window.count(1 << 30);
+    assert!(!window.admits_proposals());
+    let marker = window.mark(Time(0), false).expect("turns are waiting");
+    window.handle_answer(Time(1), marker);
+    assert_eq!([window.next_turn(), window.next_turn()], [Some(Turn::Entries(SHARD)), Some(Turn::Chunk)]);
+}
+
+#[test]
+fn a_marker_is_repeated_until_it_is_answered() {
+    let mut window = window();
+    window.count(1);
+    assert_eq!(window.mark(Time(0), false), None, "a small write needs none");
+    let (marker, later) = (window.mark(Time(0), true), Time(0) + MARK_AGAIN_AFTER);
+    assert_eq!([window.mark(Time(1), false), window.mark(later, false)], [None, marker]);
+    window.handle_answer(later, marker.expect("a turn is marked"));
+    assert_eq!(window.mark(later + MARK_AGAIN_AFTER, false), None);
+}
+
+#[test]
+fn a_repeated_request_is_answered_only_once_the_first_answer_has_arrived() {
+    let mut window = window();
+    let is_taken = |window: &mut Window, number| {
+        window.hold_request((SHARD, number), Message::Leads(SHARD));
+        window.take_request(SHARD).is_some()
+    };
+    window.count(1);
+    window.answered((SHARD, 7));
+    assert!(!is_taken(&mut window, 7) && is_taken(&mut window, 8));
+    let marker = window.mark(Time(0), true).expect("a turn is marked");
+    window.handle_answer(Time(1), marker);
+    assert!(is_taken(&mut window, 7));
+}

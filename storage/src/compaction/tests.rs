@@ -199,6 +199,70 @@ fn an_idle_store_frees_the_disk_of_each_cleared_shard() {
     assert_eq!((counts(&store), leftovers(&store)), ([6 * KEYS, 0, 0], 0));
 }
 
+/// Writes a staged copy of shard 0 with a few large records, whose keys begin with `first`.
+fn stage(store: &Store, first: u8) {
+    store.stage(0).unwrap();
+    let (keys, value): (Vec<_>, _) = ((0..8).map(|n| [first, n]).collect(), vec![first; 1 << 10]);
+    store.commit(keys.iter().map(|key| (crate::staged(0), &key[..], Some(&value[..]))), true).unwrap();
+}
+
+/// How many records of shard 0 are on the disk.
+fn in_any_generation(store: &Store) -> usize {
+    store.records.prefix(0_u16.to_be_bytes()).count()
+}
+
+fn first_key_bytes(store: &Store) -> Vec<u8> {
+    store.records(0).map(|record| record.unwrap().0[0]).collect()
+}
+
+#[test]
+fn a_staged_copy_survives_merges_and_then_replaces_its_shard() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, compactor) = open_by_hand(directory.path());
+    stage(&store, b'a');
+    flush(&store, 0);
+    compactor.tree.merge(0, 1, None).unwrap();
+    assert_eq!(counts(&store), [KEYS; 3]);
+    store.commit_and_switch([], &[0]).unwrap();
+    assert_eq!(first_key_bytes(&store), [b'a'; 8]);
+    drop((compactor, store));
+    let store = Store::open(directory.path(), Options::default()).unwrap();
+    wait_until("the old records are dropped", || in_any_generation(&store) == 8);
+    assert_eq!(counts(&store), [8, KEYS, KEYS]);
+}
+
+#[test]
+fn an_abandoned_staged_copy_never_becomes_visible_and_leaves_the_disk() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, compactor) = open_by_hand(directory.path());
+    stage(&store, b'a');
+    drop((compactor, store));
+    let (store, compactor) = open_by_hand(directory.path());
+    stage(&store, b'b');
+    store.clear(&[crate::staged(0)]).unwrap();
+    stage(&store, b'c');
+    store.commit_and_switch([], &[0]).unwrap();
+    assert_eq!(first_key_bytes(&store), [b'c'; 8]);
+    stage(&store, b'd');
+    drop((compactor, store));
+
+    let store = Store::open(directory.path(), Options::default()).unwrap();
+    store.commit([], true).unwrap();
+    wait_until("the abandoned records are dropped", || in_any_generation(&store) == 8);
+    assert_eq!(first_key_bytes(&store), [b'c'; 8]);
+}
+
+/// Releases up to 0.10.0 clear a shard by taking its next generation.
+#[test]
+fn an_earlier_release_does_not_clear_its_way_to_an_abandoned_copy() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, _compactor) = open_by_hand(directory.path());
+    stage(&store, b'a');
+    for generation in 1..1_000 {
+        assert!(store.records.prefix(Prefix { shard: 0, generation }.encode()).next().is_none());
+    }
+}
+
 #[test]
 fn a_large_shard_leaves_a_disk_that_has_no_room_for_a_merge() {
     let directory = tempfile::tempdir().unwrap();

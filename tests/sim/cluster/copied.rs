@@ -8,13 +8,15 @@ use crate::steps::{PODS, Steps};
 use bytes::Bytes;
 use kassa_contract::money::Money;
 use kassa_contract::request::Op;
+use kassa_node::{META, Meta};
 use kassa_protocols::ids::{Ballot, Module, OpId, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{self, Body, Entry};
 use kassa_protocols::tables::Disk as _;
 use kassa_protocols::time::{ShardTime, Time};
+use kassa_shop::keys::Expiry;
 use kassa_shop::machine::encode;
-use kassa_shop::{payment, stock};
+use kassa_shop::stock;
 use std::collections::BTreeMap;
 
 const SOURCE: PodId = PodId(0);
@@ -131,6 +133,15 @@ fn a_copy_whose_beginning_was_deleted_has_no_end() {
     assert_eq!(held(&node), held_after(log_of(&[]).into()));
 }
 
+/// A link can lose a part if it breaks, and only its sender notices.
+#[test]
+fn a_copy_that_lacks_a_part_is_given_up() {
+    let (disk, [first, Message::Copy(end)]) = (Disk::default(), copy()) else { panic!("a copy has parts") };
+    let mut node = start(&disk);
+    assert_eq!(round(&mut node, &disk, vec![first, Message::Copy(Part { no: 2, ..end })]), [Some(1), None]);
+    assert_eq!(held(&node).position, 0);
+}
+
 /// The old records may be the second copy of a chosen entry, so they count until the whole copy replaces them.
 #[test]
 fn a_crash_leaves_the_old_records_or_the_whole_copy() {
@@ -161,10 +172,10 @@ fn a_crash_leaves_the_old_records_or_the_whole_copy() {
 #[test]
 fn half_a_copy_from_an_earlier_release_is_never_read() {
     let disk = Disk::default();
-    round(&mut start(&disk), &disk, Vec::new());
-    let unfinished = Bytes::from(vec![payment::UNFINISHED]);
-    disk.write(Shard::new(Module::Payment, 0), vec![(unfinished, Some(Bytes::new()))]);
-    disk.write(SHARD, vec![("old".into(), Some("value".into()))]);
+    let meta =
+        Meta { position: 0, replica: 0, durable: paxos::Durable::default(), expiry: Expiry::default() };
+    let no_reservation = ("r".into(), Some("?".into()));
+    disk.write(SHARD, vec![(Bytes::from_static(META), Some(encode(&meta))), no_reservation]);
     let mut node = start(&disk);
     round(&mut node, &disk, log_of(&[create()]).into());
     assert_eq!(held(&node), held_after(log_of(&[create()]).into()));

@@ -1,6 +1,6 @@
 //! Tests of each lasting condition by itself, with tighter bounds than the seeds have.
 
-use crate::adapter::Input;
+use crate::adapter::{Input, catch_up_bytes_max};
 use crate::conditions::{BACKLOG_BYTES_MAX, Conditions, LONG_HISTORY, ROUND_TRIP_US_MAX};
 use crate::net::Pair;
 use crate::run::until;
@@ -143,23 +143,77 @@ fn a_pod_without_room_for_a_snapshot_waits_and_says_so() {
     recovery_us(&mut world, 10 * SECOND_US);
 }
 
-/// The snapshots of all shards take seconds, in which the clients write more than the shards keep of their logs.
-#[test]
-fn a_shard_that_has_arrived_stays_caught_up() {
+/// Starts a small pod that has missed some thousand requests, behind a link of this rate. The clients go on shopping.
+fn returning_under_load(scenario: Scenario, rate: u64) -> World {
     let conditions = Conditions { are_pods_small: true, ..Conditions::default() };
-    let busy = Scenario { operations: 20_000, users: 40, items: 40, think_us: 100_000, ..steady() };
-    let mut world = world(Scenario { conditions, backlog_bytes_max: Some(BACKLOG_BYTES_MAX), ..busy }, 7);
+    let busy = Scenario { operations: 50_000, users: 40, items: 40, conditions, ..scenario };
+    let mut world = world(Scenario { backlog_bytes_max: Some(BACKLOG_BYTES_MAX), ..busy }, 7);
     run(&mut world, SECOND_US);
     world.absent = Some(AWAY);
     world.kill(AWAY, false, 0);
-    run(&mut world, 60 * SECOND_US);
-    world.net.conditions.rates = vec![None, None, Some(4 * RATE)];
+    let away_us = 600 * world.scenario.think_us;
+    run(&mut world, away_us);
+    world.net.conditions.rates = vec![None, None, Some(rate)];
     world.absent = None;
     world.start(AWAY);
-    let took_us = recovery_us(&mut world, 30 * SECOND_US);
-    println!("{} snapshots in {took_us} µs", world.counts.copies);
+    world
+}
+
+/// The snapshots of all shards take seconds, in which the clients write more than the shards keep of their logs.
+#[test]
+fn a_shard_that_has_arrived_stays_caught_up() {
+    let mut world = returning_under_load(Scenario { think_us: 100_000, ..steady() }, 4 * RATE);
+    recovery_us(&mut world, 30 * SECOND_US);
     assert!(!world.clients.all_idle(), "the shop has sold all the time");
-    assert!((6..=8).contains(&world.counts.copies), "no shard gets a second snapshot");
+    assert!((6..=8).contains(&world.counts.copies), "{} snapshots for 8 shards", world.counts.copies);
+}
+
+/// A pod that has just started behind a link of this rate, in a busy shop. Its clients go to the other pods.
+fn returning_to_a_busy_shop(rate: u64) -> World {
+    let mut world = returning_under_load(Scenario { think_us: 10_000, shards: 1, ..steady() }, rate);
+    world.input(AWAY, Input::Drain(true));
+    world.pods[AWAY].is_closed = true;
+    world
+}
+
+/// The most memory that any pod now takes for retained entries, and for snapshots.
+fn catch_up_bytes(world: &World) -> (usize, usize) {
+    let of_each = world.pods.iter().filter_map(|pod| Some(pod.node()?.catch_up_bytes()));
+    of_each.fold((0, 0), |most, (retained, walks)| (most.0.max(retained), most.1.max(walks)))
+}
+
+/// Makes the link slower than the writes, and later fast again. Returns the peaks of [`catch_up_bytes`] in between. Each round
+/// of each pod asserts their limits.
+fn peaks_while_behind(world: &mut World) -> (usize, usize) {
+    world.net.conditions.rates[AWAY] = Some(RATE / 8);
+    let mut peaks = (0, 0);
+    for _ in 0..200 {
+        run(world, 100_000);
+        let (retained, walks) = catch_up_bytes(world);
+        peaks = (peaks.0.max(retained), peaks.1.max(walks));
+    }
+    world.net.conditions.rates.clear();
+    world.pods[AWAY].is_closed = false;
+    recovery_us(world, 30 * SECOND_US);
+    peaks
+}
+
+#[test]
+fn a_leader_keeps_a_bounded_log_for_a_pod_that_cannot_keep_up() {
+    let mut world = returning_to_a_busy_shop(100 * RATE);
+    run(&mut world, 2 * SECOND_US);
+    let ((retained, _), (retained_max, _)) =
+        (peaks_while_behind(&mut world), catch_up_bytes_max(&world.scenario));
+    assert!(2 * retained > retained_max, "{retained} bytes are far from the limit");
+}
+
+#[test]
+fn a_snapshot_that_cannot_keep_up_takes_bounded_memory() {
+    let mut world = returning_to_a_busy_shop(2 * RATE);
+    let by_us = world.now_us + 30 * SECOND_US;
+    until(&mut world, by_us, |world| catch_up_bytes(world).1 > 2_000).expect("nothing spins");
+    let ((_, walks), (_, walks_max)) = (peaks_while_behind(&mut world), catch_up_bytes_max(&world.scenario));
+    assert!(2 * walks > walks_max, "{walks} bytes are far from the limit");
 }
 
 /// The bytes that a pod gets until it has caught up over a link of this rate, and the time that it takes.

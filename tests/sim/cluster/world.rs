@@ -391,6 +391,7 @@ impl World {
     fn send(&mut self, from: usize, to: usize, mut messages: Vec<Message>) {
         self.counts.frames += 1;
         self.assert_level(from, &messages);
+        assert_synced_first(&messages);
         let last_part = |message: &&Message| matches!(message, Message::Copy(Part { position: Some(_), .. }));
         self.counts.copies += messages.iter().filter(last_part).count() as u64;
         let copy = |message: &Message| {
@@ -605,4 +606,13 @@ impl World {
 
 pub fn pod_id(n: usize) -> PodId {
     PodId(u8::try_from(n).expect("a handful of pods"))
+}
+
+/// A link may break between any two messages. So a new synced position must precede the acknowledgements that depend on it.
+fn assert_synced_first(bundle: &[Message]) {
+    let is_late = |pair: &[Message]| match pair {
+        [Message::Clock { .. } | Message::Timelines(_), _] => false,
+        pair => matches!(pair, [_, Message::Synced { .. }]),
+    };
+    assert!(!bundle.windows(2).any(is_late), "a position follows what depends on it: {bundle:?}");
 }

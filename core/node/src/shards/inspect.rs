@@ -141,9 +141,7 @@ impl Shards {
 
 fn held(group: &dyn Replicated, is_void: impl Fn(&[u8], &[u8]) -> bool) -> Held {
     let (position, mut digest) = (group.replica().applied(), 0_u64);
-    // A replica that has applied nothing counts as empty, since its records can only be a partial snapshot.
-    let records = if position == 0 { Vec::new() } else { group.records() };
-    for (key, value) in records {
+    for (key, value) in group.records() {
         // Skip the records that may differ between replicas: the checkpoint record, idempotency keys, and overwritten test data.
         // Each replica deletes the last two at its own pace.
         if key != META && key.first() != Some(&keys::TABLE) && !is_void(&key, &value) {

@@ -235,6 +235,7 @@ fn a_staged_copy_survives_merges_and_then_replaces_its_shard() {
 fn an_abandoned_staged_copy_never_becomes_visible_and_leaves_the_disk() {
     let directory = tempfile::tempdir().unwrap();
     let (store, compactor) = open_by_hand(directory.path());
+    flush(&store, 0);
     stage(&store, b'a');
     drop((compactor, store));
     let (store, compactor) = open_by_hand(directory.path());

@@ -84,8 +84,9 @@ pub struct Window {
     marked_at: Time,
     /// The shortest round trip of a marker.
     distance: Option<Span>,
-    /// Since when the window has been as small as it gets, and has still seemed to be queued.
-    queued_since: Option<Time>,
+    /// Since when the window has been as small as it gets, and has still seemed to be queued. With it, the shortest round trip
+    /// since then.
+    stuck: Option<(Time, Span)>,
     /// The waiting turns, by urgency. Those of equal urgency go one after the other.
     turns: [VecDeque<Turn>; 3],
     /// The peer's newest unanswered request for each shard.
@@ -112,7 +113,7 @@ impl Window {
             markers: VecDeque::new(),
             marked_at: now,
             distance: None,
-            queued_since: None,
+            stuck: None,
             turns: Default::default(),
             requests: BTreeMap::new(),
             answered: BTreeMap::new(),
@@ -239,20 +240,30 @@ impl Window {
         self.resize(now, &marker, arrived_bytes);
     }
 
-    /// In each round trip, the window doubles or loses a quarter. It thus stays large if only some answers are late.
+    /// In each round trip, the window doubles, grows by a quarter, or loses what is queued. It thus stays large if only some
+    /// answers are late. Draining the queue lets other senders on the link measure their distance.
     fn resize(&mut self, now: Time, marker: &Marker, arrived_bytes: usize) {
         let round_trip = now.since(marker.sent_at);
         let distance = self.distance.unwrap_or(DISTANCE_MAX).min(round_trip);
         self.distance = Some(distance);
-        if round_trip.0 - distance.0 < QUEUED_MAX.0 {
-            self.queued_since = None;
+        let queued = Span(round_trip.0 - distance.0);
+        if queued < QUEUED_MAX {
+            self.stuck = None;
+            let growth = if 2 * queued.0 < QUEUED_MAX.0 { arrived_bytes } else { arrived_bytes / 4 };
             if marker.was_full {
-                self.bytes = (self.bytes + arrived_bytes).min(self.bytes_max);
+                self.bytes = (self.bytes + growth).min(self.bytes_max);
             }
         } else if self.bytes > self.bytes_min {
-            self.bytes = (self.bytes - arrived_bytes.div_ceil(4)).max(self.bytes_min);
-        } else if now.since(*self.queued_since.get_or_insert(now)) >= REMEASURE_AFTER {
-            (self.distance, self.queued_since) = (None, None);
+            let queued_bytes =
+                usize::try_from(arrived_bytes as u64 * queued.0 / round_trip.0).unwrap_or(arrived_bytes);
+            self.bytes = (self.bytes - queued_bytes).max(self.bytes_min);
+        } else {
+            let (since, shortest) =
+                self.stuck.map_or((now, round_trip), |(since, it)| (since, it.min(round_trip)));
+            self.stuck = Some((since, shortest));
+            if now.since(since) >= REMEASURE_AFTER {
+                (self.distance, self.stuck) = (Some(shortest.min(DISTANCE_MAX)), None);
+            }
         }
     }
 }

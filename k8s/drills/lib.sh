@@ -26,7 +26,9 @@ work=$(mktemp -d)
 "${KUBECTL[@]}" proxy --unix-socket "$work/api" >/dev/null 2>&1 &
 proxy=$!
 followers=()
+down_pod=
 clean_up() {
+  [ -z "$down_pod" ] || kube delete pod "$down_pod" --wait=false >/dev/null 2>&1 || true
   kill "$proxy" "${followers[@]}" 2>/dev/null || true
   kube delete pod clients --ignore-not-found --now >/dev/null 2>&1 || true
   rm -rf "$work"
@@ -44,7 +46,24 @@ until_true() {
 
 ready() { kube wait --for=condition=Ready --timeout=1s "${@/#/pod/}"; }
 
-status_of() { curl -fs --max-time 10 --unix-socket "$work/api" "http://localhost/api/v1/namespaces/kassa/pods/kassa-$1:8100/proxy/status"; }
+# page_of POD PATH: asks the operators' port of the pod with that number.
+page_of() { curl -fs --max-time 10 --unix-socket "$work/api" "http://localhost/api/v1/namespaces/kassa/pods/kassa-$1:8100/proxy/$2"; }
+status_of() { page_of "$1" status; }
+
+is_down() { ! status_of "$1"; }
+
+# Stops the pod with this number until `bring_back`, or until the drill ends.
+take_down() {
+  down_pod=kassa-$1
+  # No image can have a name in capitals, so the container stops and does not start again.
+  kube set image "pod/$down_pod" kassa=DOWN
+  until_true is_down "$1"
+}
+
+bring_back() {
+  kube delete pod "$down_pod" >/dev/null
+  down_pod=
+}
 
 # Whether so many pods are there, and hold all the data that they are to have.
 settled() {

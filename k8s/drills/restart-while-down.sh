@@ -4,15 +4,11 @@
 . "$(dirname "$0")/lib.sh"
 DOWN_S=20
 
-is_down() { ! status_of 0; }
 is_terminating() { [ -n "$(kube get pod "$1" --output 'jsonpath={.metadata.deletionTimestamp}')" ]; }
 
 clients_begin
 follow_log kassa-2
-# No image can have a name in capitals, so the container stops and does not start again.
-kube set image pod/kassa-0 kassa=DOWN
-trap 'is_down && kube delete pod kassa-0 --wait=false >/dev/null; clean_up' EXIT
-until_true is_down
+take_down 0
 kube rollout restart statefulset kassa >/dev/null
 sleep 5
 if ! is_terminating kassa-2; then
@@ -22,7 +18,6 @@ fi
 sleep "$DOWN_S"
 grep -o 'this pod serves on.*' "$work/kassa-2" || fail 'pod 2 does not say that it serves on'
 is_terminating kassa-2 || fail 'pod 2 has stopped while pod 0 was down'
-kube delete pod kassa-0 >/dev/null
+bring_back
 kube rollout status statefulset kassa --timeout="${READY_WITHIN_S}s" >/dev/null
-trap clean_up EXIT
 clients_end 'rolling restart while a pod is down'

@@ -15,6 +15,8 @@ components:
   # - ../../components/monitoring
   # Backs up to S3, at most 10 s behind. It needs the Secret kassa-backup.
   # - ../../components/backup
+  # Backs up to a second place too, and checks both backups every hour. It needs the Secret kassa-backup-second.
+  # - ../../components/second-backup
   # Posts each event to a URL. It needs the Secret kassa-webhooks, and a copy of the component: see k8s/README.md.
   # - webhooks
 images:

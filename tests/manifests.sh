@@ -21,6 +21,7 @@ components:
   - $(realpath --relative-to="$work/monitored" k8s/components/hpa)
   - $(realpath --relative-to="$work/monitored" k8s/components/webhooks)
   - $(realpath --relative-to="$work/monitored" k8s/components/backup)
+  - $(realpath --relative-to="$work/monitored" k8s/components/second-backup)
   - $(realpath --relative-to="$work/monitored" k8s/components/require-zones)
 namespace: kassa
 images: [{name: kassa, newTag: any}]
@@ -99,10 +100,15 @@ rules=$(zone_rules "$work/k8s/overlays/production")
 [ "$rules" = 'kassa:DoNotSchedule:3 nginx:DoNotSchedule:2' ] || fail "components/require-zones gives the rules: $rules"
 echo 'zones are preferred by default, and required with the component'
 
-# A kubectl whose cluster has $RUNNING pods, and that prints what it is to apply.
+# A kubectl whose cluster has $RUNNING pods and the strategy `OnDelete`, and that prints what it is to apply. manifests/updates.sh
+# checks rolling updates.
 cat >"$work/kubectl" <<'END'
 #!/bin/sh
-if [ "$1" = get ]; then printf %s "${RUNNING?the cluster does not answer}"; else kubectl kustomize "$3"; fi
+case $1 in
+  get) [ -z "${RUNNING?the cluster does not answer}" ] || echo "$RUNNING $RUNNING kassa OnDelete -" ;;
+  create) echo '- -' ;;
+  apply) kubectl kustomize "$3" ;;
+esac
 END
 chmod +x "$work/kubectl"
 applied() { KUBECTL=$work/kubectl k8s/apply.sh "$1" | sed -n '/^kind: StatefulSet/,/^---/{/^  name: kassa$/,/^  replicas:/s/^  replicas: //p}'; }
@@ -122,6 +128,8 @@ done >"$work/marked"
 tests/manifests/drills.sh "$work/drills"
 
 kubectl kustomize "$work/monitored" | as_json >"$work/objects.json"
+wrong=$(jq --raw-output --from-file tests/manifests/second_backup.jq "$work/objects.json")
+[ -z "$wrong" ] || fail "components/second-backup lacks: $wrong"
 tests/manifests/restore.sh "$work/objects.json" "$work/restore"
 jq --raw-output '.[] | "---", tojson' "$work/restore/created.json" >"$work/jobs.yaml"
 "$work/python/bin/kubernetes-validate" --strict --kubernetes-version "${releases[0]}" "$work/jobs.yaml" >"$work/said" 2>&1 ||

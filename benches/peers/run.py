@@ -263,7 +263,7 @@ def show(results):
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("--kassa", type=os.path.abspath, default=TARGET / "release/kassa", help="the program")
 parser.add_argument("--pgo", type=os.path.abspath, help="the program of benches/pgo.sh or .ci/release; else it is left out")
-parser.add_argument("--tigerbeetle", type=os.path.abspath, help="the program, of version 0.17.9; else it is left out")
+parser.add_argument("--tigerbeetle", type=os.path.abspath, help="the program, of version 0.18.2; else it is left out")
 parser.add_argument("--released", type=os.path.abspath, help="kassa 0.1.0, as tests/upgrade/build.sh 502ec2a builds it; else it is left out")
 parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES), help="measure only these loads")
 parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=SYSTEMS, help="measure only these")

@@ -86,6 +86,25 @@ test("a refused quantity stops its form, and digits or grouped thousands are rec
   await shows(page, "#view section", /Low stock.*grouped/);
 });
 
+test("digits that are typed into a new form of an item are its quantity, and choose no location", async () => {
+  const item = "items/shelved";
+  await v1(item, { price: "1", locations: ["1-A", "2-B", "8-C"] });
+  await v1(`${item}/adjustments/first`, { delta: 5, location: "1-A", reason: "delivery" });
+  for (const [action, question] of [
+    ["Count", "Set shelved at 1-A to 28 units?"],
+    ["Receive", "Receive 28 units of shelved at 1-A?"],
+    ["Transfer", "Transfer 28 units of shelved from 1-A to 2-B?"],
+  ]) {
+    await open(item);
+    await press(page, action);
+    await page.locator("dialog form").waitFor();
+    await page.keyboard.type("28");
+    await page.keyboard.press("Enter");
+    assert.equal(await title(), question);
+    await confirm();
+  }
+});
+
 test("a quantity outside its range is refused, until a button or another field mends that", async () => {
   await open((await sell("range")).order);
   await press(page, "Ship");
@@ -110,22 +129,27 @@ const [DECIMALS, NO_AMOUNT] = [/has too many decimals/, /is not an amount/];
 const AMOUNTS = [
   ["JPY", "17000", /¥17,000\b/],
   ["JPY", "1,063", /¥1,063\b/],
-  ["JPY", "17.000", DECIMALS],
+  ["JPY", "1700.000", DECIMALS],
   ["JPY", "17,00", DECIMALS],
   ["JPY", "17.5", DECIMALS, /¥17\.5\b/],
   ["JPY", "0,063", NO_AMOUNT],
   ["EUR", "6,95", /€6\.95\b/],
   ["EUR", "1,234.50", /€1,234\.50\b/],
-  ["EUR", "1.500", DECIMALS],
-  ["EUR", "2.955", DECIMALS, /€2\.955\b/],
+  ["EUR", "0.500", DECIMALS],
+  ["EUR", "0.955", DECIMALS, /€0\.955\b/],
   ["EUR", "1,063", NO_AMOUNT],
   ["EUR", "12,34.50", NO_AMOUNT],
   ["EUR", "1.234,50", NO_AMOUNT],
   ["IQD", "1.000", /IQD\s1\.000\b/],
   ["IQD", "1,000", NO_AMOUNT],
   ["No currency", "1.5000", / 1\.50\b/],
+  ["No currency", "0.125", / 0\.125\b/],
+  ["No currency", "1234.567", / 1,234\.567\b/],
   ["No currency", "1,063", NO_AMOUNT],
 ];
+
+const chooseCurrency = (currency) =>
+  currency === "No currency" ? { Currency: [currency] } : { Currency: ["other"], "Three-letter": currency };
 
 test("amounts and prices take only the decimals and the grouping that their currency makes plain", async () => {
   const { item, customer } = await sell("amounts");
@@ -136,9 +160,7 @@ test("amounts and prices take only the decimals and the grouping that their curr
     await open(path);
     await press(page, action);
     for (const [currency, text, asAmount, asPrice = asAmount] of AMOUNTS) {
-      const choice =
-        currency === "No currency" ? { Currency: [currency] } : { Currency: ["other"], "Three-letter": currency };
-      await review({ ...choice, [label]: text, ...more });
+      await review({ ...chooseCurrency(currency), [label]: text, ...more });
       const [refusal] = await page.locator("dialog .bad").allTextContents();
       assert.match(refusal ?? (await title()), path === item ? asPrice : asAmount, `${text} ${currency} in ${action}`);
       if (!refusal) await press(page, "Back");
@@ -146,12 +168,70 @@ test("amounts and prices take only the decimals and the grouping that their curr
   }
 });
 
+/** Reviews the form, which has to refuse a number with two meanings. Gives the spellings that the message offers. */
+async function offeredSpellings(fields) {
+  await review(fields);
+  const [refusal] = await page.locator("dialog .bad").allTextContents();
+  assert.match(refusal ?? (await title()), /can be read in two ways/, JSON.stringify(fields));
+  return refusal.match(/(?<=write )[\d.,]*\d/gi);
+}
+
+/** The currency, the typed text, and the spellings on offer for an amount and, if they differ, for a price. */
+const TWO_MEANINGS = [
+  ["No currency", "1.000", ["1000", "1"]],
+  ["No currency", " 12.345 ", ["12345", "12.3450"]],
+  ["JPY", "1.500", ["1500"], ["1500", "1.5"]],
+  ["JPY", "170.000", ["170000", "170"]],
+  ["EUR", "1.500", ["1500", "1.5"]],
+  ["EUR", "2.955", ["2955"], ["2955", "2.9550"]],
+  ["CLF", "1.234", ["1234", "1.2340"]],
+];
+
+test("a point that may separate thousands is refused, and each spelling on offer is read as it is written", async () => {
+  const { item, customer } = await sell("points");
+  for (const [path, action, label, more] of [
+    [customer, "Adjust wallet", "Amount", { Reason: "gift" }],
+    [item, "Change price", "New price", {}],
+  ]) {
+    await open(path);
+    await press(page, action);
+    for (const [currency, text, forAmount, forPrice = forAmount] of TWO_MEANINGS) {
+      const spellings = await offeredSpellings({ ...chooseCurrency(currency), [label]: text, ...more });
+      assert.deepEqual(spellings, path === item ? forPrice : forAmount, `${text} ${currency} in ${action}`);
+      for (const spelling of spellings) {
+        await review({ [label]: spelling });
+        const shown = (await title()).match(/\d[\d,.]*/)?.[0].replaceAll(",", "");
+        assert.equal(Number(shown), Number(spelling), `${spelling} ${currency} in ${action}`);
+        await press(page, "Back");
+      }
+    }
+  }
+});
+
+test("a refund and a chargeback refuse such a point too, and record the spelling on offer", async () => {
+  const lines = [{ sku: "unnamed", quantity: 1, unit_price: "5000" }];
+  const { order } = await sell("unnamed", { currency: undefined, lines, discount: "0", ship: false });
+  for (const action of ["Refund", "Record chargeback"]) {
+    await open(order);
+    await press(page, action);
+    const [thousands] = await offeredSpellings({ Amount: "1.000" });
+    await review({ Amount: thousands });
+    await confirm();
+  }
+  assert.equal((await v1(order)).refunded, "2000");
+
+  await open((await sell("taxed")).order);
+  await press(page, "Refund");
+  assert.deepEqual(await offeredSpellings({ Amount: "20", Tax: "1.500" }), ["1500", "1.5"]);
+  await looksRight(page, "office-two-meanings");
+});
+
 test("a refund's amount and tax are read likewise", async () => {
   const { order } = await sell("yen", { currency: "JPY", ship: false });
   await open(order);
   await press(page, "Refund");
   for (const fields of [
-    { Amount: "1.000", Tax: "0" },
+    { Amount: "1.00", Tax: "0" },
     { Amount: "1,063", Tax: "1.0" },
   ]) {
     await review(fields);

@@ -143,7 +143,7 @@ test("a count below the committed units offers to stop the sale, and its advice 
 test("the office warns of inputs that are of no use", async () => {
   const [{ item, order, customer }, barcode] = [await sell("typo"), "4006381333931"];
   for (const [path, action, fields, warning] of [
-    [item, "Change price", { "New price": "2.955" }, "cannot buy a single unit for €2.955"],
+    [item, "Change price", { "New price": "2.9550" }, "cannot buy a single unit for €2.955"],
     [item, "Change price", { "New price": "1050" }, "Check the decimal point"],
     [item, "Change price", { "New price": "0" }, "for free"],
     [item, "Change price", { "New price": barcode }, "scanned barcode"],

@@ -13,7 +13,8 @@ const UNUSUAL_DECIMALS: [number, string][] = [
   [4, "CLF UYW"],
 ];
 
-const decimals = (currency: Currency) => UNUSUAL_DECIMALS.find(([, codes]) => currency && codes.includes(currency))?.[0] ?? 2;
+const decimals = (currency: Currency) =>
+  UNUSUAL_DECIMALS.find(([, codes]) => currency && codes.includes(currency))?.[0] ?? 2;
 
 /** The value of the currency's smallest coin. */
 export const coin = (currency: Currency) => (currency ? ONE / 10n ** BigInt(decimals(currency)) : 1n);
@@ -41,7 +42,9 @@ const formats = new Map<Currency, Intl.NumberFormat>();
 /** Shows every digit of the amount. */
 export function money(amount: string | bigint, currency: Currency): string {
   const digits = { minimumFractionDigits: decimals(currency), maximumFractionDigits: DIGITS };
-  const format = formats.get(currency) ?? new Intl.NumberFormat("en", currency ? { ...digits, style: "currency", currency } : digits);
+  const format =
+    formats.get(currency) ??
+    new Intl.NumberFormat("en", currency ? { ...digits, style: "currency", currency } : digits);
   formats.set(currency, format);
   // Intl formats a string without converting it to a float.
   return format.format((typeof amount === "string" ? amount : decimal(amount)) as `${number}`).replace("-", "−");
@@ -51,19 +54,39 @@ export const currencyName = (currency: Currency) => currency ?? "No currency";
 
 export const inCurrency = (currency: Currency) => (currency ? `in ${currency}` : "without a currency");
 
+/** Whether a field takes a number with these digits beyond the decimals of its currency. */
+type DecimalsRule = (furtherDecimals: string) => boolean;
+
 /** Reads a unit price that a person has typed. It may have more decimals than its currency, unless those are all zeros. */
-export function parsePrice(typed: string, currency: Currency): bigint {
+export const parsePrice = (typed: string, currency: Currency): bigint =>
+  // 1500.000 yen probably mean thousands.
+  parseMoney(typed, currency, (furtherDecimals) => !/^0+$/.test(furtherDecimals));
+
+/** Reads an amount that changes hands, which has no more decimals than its currency. */
+export const parseAmount = (typed: string, currency: Currency): bigint =>
+  parseMoney(typed, currency, (furtherDecimals) => !furtherDecimals);
+
+function parseMoney(typed: string, currency: Currency, allows: DecimalsRule): bigint {
+  if (hasTwoMeanings(typed.trim(), currency)) throw twoMeanings(typed.trim(), currency, allows);
   const { value, furtherDecimals } = parseNumber(typed, currency);
-  // 17.000 yen or 1.500 euros probably mean thousands.
-  if (/^0+$/.test(furtherDecimals)) throw tooManyDecimals(typed, currency);
+  if (!allows(furtherDecimals)) throw tooManyDecimals(typed, currency);
   return value;
 }
 
-/** Reads an amount that changes hands, which has no more decimals than its currency. */
-export function parseAmount(typed: string, currency: Currency): bigint {
-  const { value, furtherDecimals } = parseNumber(typed, currency);
-  if (furtherDecimals) throw tooManyDecimals(typed, currency);
-  return value;
+/** In many countries, the point of 1.500 separates thousands. Only a currency with three decimals makes it a decimal point. */
+const hasTwoMeanings = (text: string, currency: Currency): boolean =>
+  /^[1-9]\d{0,2}\.\d{3}$/.test(text) && decimals(currency) !== 3;
+
+/** Offers a spelling for each meaning that the field takes. */
+function twoMeanings(text: string, currency: Currency, allows: DecimalsRule): Error {
+  const shortest = decimal(exact(text));
+  const withDecimals = hasTwoMeanings(shortest, currency) ? `${shortest}0` : shortest;
+  const otherwise = allows(parseNumber(withDecimals, currency).furtherDecimals)
+    ? `If it is a decimal point, write ${withDecimals}.`
+    : `Otherwise the number has too many decimals: ${decimalsOf(currency)}.`;
+  return new Error(
+    `“${text}” can be read in two ways. If the point separates thousands, write ${text.replace(".", "")}. ${otherwise}`,
+  );
 }
 
 /** `furtherDecimals` are the typed digits beyond those of the currency. The unnamed currency has no limit. */
@@ -84,7 +107,9 @@ function withoutCommas(text: string, currency: Currency): string {
 }
 
 const tooManyDecimals = (typed: string, currency: Currency): Error =>
-  new Error(`“${typed}” has too many decimals: ${currency} has ${decimals(currency) || "none"}. ${howToWrite(currency)}`);
+  new Error(`“${typed}” has too many decimals: ${decimalsOf(currency)}. ${howToWrite(currency)}`);
+
+const decimalsOf = (currency: Currency): string => `${currency} has ${decimals(currency) || "none"}`;
 
 const howToWrite = (currency: Currency): string =>
   decimals(currency) ? "Write it like 1234.50 or 1,234.50." : "Write it like 1234 or 1,234.";

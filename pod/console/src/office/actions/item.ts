@@ -22,7 +22,7 @@ const PRICES_MAX = 16;
 const UNTRACKED_STILL_SELLS = "An order that does not track this item's stock can still buy it.";
 
 export function receive(item: Item, location: string): Draft {
-  const [place, units, note] = [locationChoice(item, "Location", location), new QuantityField(1), noteInput()];
+  const [place, units, note] = [locationChoice(item, "Location", location), focusedQuantity(1), noteInput()];
   return {
     title: `Receive ${itemName(item)}`,
     fields: [...place.fields, field("Units received", units.control), field("Note (optional)", note)],
@@ -42,7 +42,7 @@ export function receive(item: Item, location: string): Draft {
 }
 
 export function recount(item: Item, location: string): Draft {
-  const [place, units, note] = [locationChoice(item, "Location", location), new QuantityField(0), noteInput()];
+  const [place, units, note] = [locationChoice(item, "Location", location), focusedQuantity(0), noteInput()];
   const hint = muted("Count all units, also those that are held or waiting to be shipped.");
   return {
     title: `Count ${itemName(item)}`,
@@ -81,7 +81,7 @@ function shortage(item: Item, at: { id: string }, { control: { name }, value: co
 
 export function transfer(item: Item, location: string): Draft {
   const [other] = locationsByUse(item).find(([id]) => id !== location)!;
-  const [source, target, units] = [locationChoice(item, "From", location), locationChoice(item, "To", other), new QuantityField(1)];
+  const [source, target, units] = [locationChoice(item, "From", location), locationChoice(item, "To", other), focusedQuantity(1)];
   return {
     title: `Transfer ${itemName(item)}`,
     fields: [...source.fields, ...target.fields, field("Units to move", units.control)],
@@ -211,6 +211,13 @@ const change = ({ id, on_hand }: { id: string; on_hand: number }, delta: number)
 
 /** Such as " at Leeds", or nothing if the item has only its unnamed location. */
 const where = (item: Item, { id }: { id: string }) => (locationsOf(item).length > 1 ? ` at ${locationName(id)}` : "");
+
+/** The form begins in this field. In the choice of a location, typing 28 would select the shelf 2-B. */
+function focusedQuantity(least: number): QuantityField {
+  const units = new QuantityField(least);
+  units.control.autofocus = true;
+  return units;
+}
 
 /** Begins on the location `value`. Has no field if the item has only its unnamed location. */
 function locationChoice(item: Item, label: string, value: string) {

@@ -139,7 +139,7 @@ test("an order shows that money was voided, until that money is refunded again",
     await open(path);
     assert.deepEqual([await texts(".badge"), await texts(".badge.good")], [["Shipped", "Partly refunded", "Money was voided"], []]);
   }
-  assert.deepEqual(await lineNotes(), ["6 shipped, 1 returned (refund voided), 2 refunded", ""]);
+  assert.deepEqual(await lineNotes(), ["6 shipped, 1 returned (refund voided), 2 returned", ""]);
   assert.deepEqual(await listedSums(), ["€35.04", "€31.68", "€11.68"]);
   await looksRight(page, "office-open-money");
 
@@ -149,7 +149,7 @@ test("an order shows that money was voided, until that money is refunded again",
   assert.deepEqual(await listedSums(), ["€35.04", "€31.68", "€11.68"]);
   await v1(`${order}/refunds/credit`, { amount: "11.68", to: "wallet", reason: "store credit" });
   await open(order);
-  assert.deepEqual([await texts(".warn"), await texts(".badge.good"), await lineNotes()], [[], ["Shipped"], ["6 shipped, 3 refunded", ""]]);
+  assert.deepEqual([await texts(".warn"), await texts(".badge.good"), await lineNotes()], [[], ["Shipped"], ["6 shipped, 3 returned", ""]]);
 });
 
 test("an amount alone needs its lines or its tax if the order has several tax rates", async () => {

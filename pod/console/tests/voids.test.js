@@ -154,8 +154,8 @@ test("a voided return gets its three sums, and no verdict on the page or in any 
   await confirm();
   assert.deepEqual(await listedSums(), ["€25.00", "€5.00", "€25.00"]);
   assert.deepEqual(await texts(".badge.warn"), ["Money was voided"]);
-  assert.match(await notes(), /^These sums overlap.*a mistaken entry leaves nothing to pay by itself.$/);
-  assert.doesNotMatch(await page.locator("#view").textContent(), /€20.00|To pay/);
+  assert.match(await notes(), /^These sums overlap.*compare the first two sums, and read the order's history.$/);
+  assert.doesNotMatch(await page.locator("#view").textContent(), /€20.00|To pay|nothing to pay/);
   await looksRight(page, "office-voided-money");
   await page.setViewportSize({ width: 390, height: 900 });
   await looksRight(page, "office-voided-money-390");
@@ -166,6 +166,88 @@ test("a voided return gets its three sums, and no verdict on the page or in any 
     assert.equal(/To pay/.test(await page.locator("dialog").textContent()), action === "Refund");
     await press(page, "Close");
   }
+});
+
+test("the void of a return names the units that stay on sale, and counting them mends the stock", async () => {
+  const lines = [
+    { sku: "phantom", quantity: 2, unit_price: "25", location: "Leeds" },
+    { sku: "phantom", quantity: 3, unit_price: "25" },
+  ];
+  await v1("items/phantom", { locations: ["Leeds"] });
+  await v1("items/phantom/adjustments/leeds", { delta: 2, location: "Leeds", reason: "delivery" });
+  const returned = [...units(1, true), { line: 1, quantity: 3, restock: false }];
+  const { order, item } = await sellFour("phantom", { return: { lines: returned } }, { lines });
+  const availableAtLeeds = async () => (await v1(item)).locations.Leeds.available;
+  await open(order);
+  await prepare("Void refund", { Reason: "the wrong order" }, "Void the refund");
+  assert.match(
+    await warnings(),
+    /stay on sale after the void: 1\s×\sphantom from Leeds\. If they never came back.*Count/,
+  );
+  await looksRight(page, "office-void-restocked");
+  await confirm();
+  assert.equal(await availableAtLeeds(), 1);
+  await open(`${item}?location=Leeds`);
+  await act("Count", { Units: "0" }, "at Leeds to 0 units?");
+  assert.equal(await availableAtLeeds(), 0);
+});
+
+test("a void says nothing of stock if nothing was restocked, and does not expect cancelled units to come back", async () => {
+  for (const [name, refund, ship, expected] of [
+    ["discarded", { lines: units(1) }, false, undefined],
+    [
+      "stopped",
+      { lines: units(2, true), unshipped: true },
+      true,
+      "2\u00a0×\u00a0stopped. If they are not on the shelf",
+    ],
+  ]) {
+    await open((await sellFour(name, { refund }, { ship })).order);
+    await prepare("Void refund", { Reason: "failed" }, "Void the refund");
+    assert.equal((await warnings()).match(/stay on sale after the void: ([^,]*)/)?.[1], expected);
+  }
+});
+
+test("units that came back for nothing are called returned, and not refunded", async () => {
+  await winAfterReturn("worded");
+  assert.deepEqual(await texts("section:has(h2:text('Lines')) td small"), ["2 returned"]);
+});
+
+/** Two units came back for nothing after a chargeback of the whole order, and two are still to pack. */
+async function disputeWithParcel(name) {
+  const { order } = await sellFour(name, { dispute: { amount: "100", settled: true } }, { ship: true });
+  await v1(`${order}/shipments/half`, { lines: [{ line: 0, quantity: 2 }] });
+  await v1(`${order}/refunds/return`, { lines: units(2), amount: "0", reason: "too small" });
+  return order;
+}
+
+test("paying voided money twice gets its warning, and cancels the parcel only if the user says so", async () => {
+  const order = await disputeWithParcel("parcel");
+  await voidRefund(order, "dispute", "won");
+  await open(order);
+  await act("Refund", { Amount: "50" }, "Refund €50.00?");
+  await press(page, "Refund");
+  await controlOf("Amount").fill("50");
+  assert.equal(await controlOf("Also cancel").isChecked(), false);
+  await looksRight(page, "office-parcel-stays");
+  await review({});
+  await shows(page, "#dialog-title", /^Refund €50.00\?/);
+  assert.match(await warnings(), /€100.00 goes back in all.*come to €50.00.*stays on the list to pack/);
+  await press(page, "Back");
+  await review({ "Also cancel": true });
+  await confirm();
+  assert.equal((await v1(order)).lines[0].cancelled, 2);
+});
+
+test("a form that opens again after a colleague's void does not keep the tick that it had suggested", async () => {
+  const { order } = await sellFour("ticked", { goodwill: { amount: "10" } }, { ship: true });
+  await open(order);
+  await prepare("Refund", { Amount: "90" }, "Cancel 4 units and refund €90.00?");
+  await voidRefund(order, "goodwill");
+  await press(page, "Confirm");
+  await shows(page, "dialog form .warn", "A refund of €10.00 was voided.");
+  await controlOf("Amount").fill("100");
+  assert.equal(await controlOf("Also cancel").isChecked(), false);
 });
 
 test("voided money that goes back in parts shrinks, until its sums and its badge go", async () => {
@@ -342,10 +424,10 @@ test("a chargeback that blocks Void shipment is not said to have returned its un
 });
 
 /** An order of 100, half of it paid from the wallet. The customer spends `spent` of what the `refunds` put back there. */
-async function spendRefund(name, refunds, spent) {
+async function spendRefund(name, refunds, spent, terms) {
   await v1(`customers/${name}`, {});
   await v1(`customers/${name}/adjustments/gift`, { delta: "50", currency: "EUR", reason: "gift" });
-  const sold = await sellFour(name, refunds, { wallet_amount: "50" });
+  const sold = await sellFour(name, refunds, { wallet_amount: "50", ...terms });
   const lines = [{ sku: "tea", quantity: 1, unit_price: spent, stock: false }];
   await v1(`${sold.customer}/orders/tea`, { currency: "EUR", lines, payment: "wallet" });
   return sold;
@@ -389,13 +471,42 @@ test("the steps for a wallet that is too low for a void leave the customer with 
   );
 });
 
-test("there are no such steps if a repeat would have another wallet part", async () => {
-  const { order } = await spendRefund("shifted", { first: { amount: "40" }, second: { amount: "30" } }, "20");
+test("after another void, the steps repeat the refund in two parts, and leave the wallet and the tax as they were", async () => {
+  const lines = [{ sku: "shifted", quantity: 4, unit_price: "20", tax: "20" }];
+  const refunds = { first: { amount: "40" }, second: { amount: "30", tax: "1" } };
+  const { order, customer } = await spendRefund("shifted", refunds, "15", { lines });
   await voidRefund(order, "first");
+  const before = (await v1(customer)).balances;
   await open(order);
   await press(page, "Void refund");
-  await shows(page, "dialog .warn", "has spent the missing €20.00, so money that you add to the wallet is a gift.");
-  assert.deepEqual(await texts("dialog ol li"), []);
+  await shows(page, "dialog .warn", "has spent the missing €15.00, so money that you add to the wallet is a gift.");
+  assert.deepEqual(await texts("dialog ol li"), [
+    "Add €15.00 with Adjust wallet, on the customer's page.",
+    "Void this refund.",
+    "Press Refund, choose no units, and refund €20.00 with €0.66 of tax to the wallet.",
+    "Press Refund, choose no units, and refund €10.00 with €0.34 of tax the way it was paid.",
+    "Take the €15.00 out again with Adjust wallet.",
+  ]);
+  await shows(page, "dialog p", /Do not use Refund again.*another void.*the wallet would get less than €20.00/);
+  await looksRight(page, "office-low-wallet-in-parts");
+
+  await open(customer);
+  await act("Adjust wallet", { Amount: "15", Reason: "for a void" }, "Add €15.00");
+  await open(order);
+  await act("Void refund", { Reason: "the card is closed" }, "Void the refund of €30.00?");
+  await act("Refund", { Amount: "20", Tax: "0.66", "Refund to": ["wallet"] }, "Refund €20.00?");
+  await act("Refund", { Amount: "10", Tax: "0.34", "Refund to": ["payment"] }, "Refund €10.00?");
+  await open(customer);
+  await act("Adjust wallet", { Change: ["take"], Amount: "15", Reason: "after a void" }, "Take €15.00");
+  assert.deepEqual((await v1(customer)).balances, before);
+  const repeats = (await v1(order)).refunds.slice(2);
+  assert.deepEqual(
+    repeats.map(({ wallet_amount, external_amount, tax }) => [wallet_amount, external_amount, tax]),
+    [
+      ["20", "0", "0.66"],
+      ["0", "10", "0.34"],
+    ],
+  );
 });
 
 test("a token that cannot refund is told of voided money and of a full refund, but of no button", async () => {

@@ -1,6 +1,6 @@
 // The names of items. An order's lines have only SKUs, so a view looks the names up before it shows lines.
 
-import type { Item, Order } from "kassa-client";
+import type { Item, Order, OrderLine } from "kassa-client";
 import type { LineUnits } from "../shared/pricing";
 import { nameUnits } from "../shared/wording";
 import { isolate } from "../text";
@@ -23,6 +23,9 @@ export const nameOf = ({ sku, name = names.get(sku) }: Named) => name && isolate
 
 /** Such as "Red mug (MUG-1)", or the SKU alone. */
 export const itemName = (item: Named) => (nameOf(item) ? `${nameOf(item)} (${isolate(item.sku)})` : isolate(item.sku));
+
+/** Such as "Red mug (MUG-1) from Leeds". */
+export const lineName = (line: OrderLine) => (line.location ? `${itemName(line)} from ${isolate(line.location)}` : itemName(line));
 
 export const describeUnits = (order: Order, lines: LineUnits[], most?: number) => nameUnits(order, lines, itemName, most);
 

@@ -75,7 +75,7 @@ export function lineNotes(order: Order, entries: Entry[]): Map<OrderLine, string
   );
 }
 
-/** Words what has become of a refund's units. kassa counts them as refunded, even after a void or in a chargeback. */
+/** Words what has become of a refund's units. kassa counts them as refunded, even if no money has gone back for them. */
 function refundedState(
   order: Order,
   refund: Refund,
@@ -85,7 +85,7 @@ function refundedState(
   const [kind, cameBack] = [kindOf(order, refund, entries), unitsCameBack(order, refund, entries)];
   return (units) => {
     if (!cameBack(units)) return `named in a ${refund.voided ? "voided " : ""}${kind}`;
-    return refund.voided && hasOpenMoney ? `returned (${kind} voided)` : "refunded";
+    return refund.voided && hasOpenMoney ? `returned (${kind} voided)` : "returned";
   };
 }
 

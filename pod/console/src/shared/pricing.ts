@@ -32,7 +32,7 @@ export const amountLeft = (order: Order) => exact(order.total) - exact(order.ref
 export const taxLeft = (order: Order) => exact(order.tax) - sum(order.refunds.map((refund) => exact(refund.tax)));
 
 /** amount × part ÷ whole, rounded down to a coin. */
-const share = ({ currency }: Order, amount: bigint, part: bigint, whole: bigint) =>
+export const share = ({ currency }: Order, amount: bigint, part: bigint, whole: bigint) =>
   whole ? ((amount * part) / whole / coin(currency)) * coin(currency) : 0n;
 
 /** The total or the tax of a line's first units. Rounding this running sum makes all refunds of a line add up to the line. */

@@ -58,7 +58,7 @@ export const listSums = ({ currency }: Order, sums: RefundSums): Term[] =>
   );
 
 export const SUMS_OVERLAP =
-  "These sums overlap, so do not add them up. A won dispute or a mistaken entry leaves nothing to pay by itself.";
+  "These sums overlap, so do not add them up. Before you decide on a refund, compare the first two sums, and read the order's history.";
 
 /** Oldest first. Within one millisecond, a void comes after its own refund, and before the refunds that follow that one. */
 export function moneyEvents(order: Order): MoneyEvent[] {

@@ -9,12 +9,13 @@ import { showTime } from "../../shared/dates";
 import { providerPart, settleable, splitRefund, taxLeft, unshippedUnits } from "../../shared/pricing";
 import { AGAIN, isAboveZero, kindOf, partsOf, unitsCameBack } from "../../shared/refund";
 import { refundSums } from "../../shared/refund-sums";
-import { present, unitCount } from "../../shared/wording";
+import { nameUnits, present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { field, noteInput } from "../fields";
+import { lineName } from "../names";
 import { checkTerms, refundTerms } from "../refund-terms";
 import { mayRefundAgain, refundAgainWarning, voidWarning } from "../refund-warnings";
-import { muted } from "../widgets";
+import { muted, type Warning } from "../widgets";
 import { WrongEntry } from "../wrong-entry";
 import { amountFields } from "./amount-fields";
 import type { Action, Draft, Offer } from "./dialog";
@@ -89,6 +90,7 @@ async function voidRefund(order: Order, refund: Refund): Promise<Draft> {
       byProvider > 0n &&
         `A void recalls nothing from the provider. Go on only if the provider has finally failed to pay the ${show(byProvider)}, or has reversed ` +
           "it, as when a dispute is won. Otherwise the customer keeps the money, and can be refunded a second time.",
+      restockWarning(order, refund),
     ],
     fields: [...advice, field("Reason (no personal data)", reason)],
     plan: () => ({
@@ -105,6 +107,16 @@ async function voidRefund(order: Order, refund: Refund): Promise<Draft> {
       done: `Voided the ${kind} of ${show(refund.amount)}.`,
     }),
   };
+}
+
+/** A void takes back only the money. After a mistaken return, kassa would go on selling units that do not exist. */
+function restockWarning(order: Order, { lines, unshipped }: Refund): Warning {
+  const restocked = lines.filter(({ restock }) => restock);
+  return (
+    restocked.length > 0 &&
+    `These units stay on sale after the void: ${nameUnits(order, restocked, lineName, Infinity).join(", ")}. ` +
+      `If they ${unshipped ? "are not on the shelf" : "never came back"}, correct the stock with Count on each item's page.`
+  );
 }
 
 /** Where a voided refund's money went, if its entries still tell. */

@@ -40,14 +40,14 @@ export async function refund(order: Order): Promise<Draft> {
 
 function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancellation: boolean): Draft {
   const show = (amount: bigint | string) => money(amount, order.currency);
-  const [restock, cancelToo] = [checkbox("restock", true), checkbox("cancel too", true)];
+  const sums = refundSums(order, entries);
+  const [restock, cancelToo] = [checkbox("restock", true), cancelTooBox(sums)];
   const [typed, target, reason] = [amountFields(order, false), targetChoice(order, "payment"), noteInput()];
   const toPack = unshippedUnits(order);
   const restockField = checkboxField("Put the units back on sale", restock);
   const cancelField = checkboxField(`Also cancel the ${unitCount(toPack)} to pack`, cancelToo);
   const choices = () => ({ units: picker.read(), isCancellation, cancelsToo: cancelToo.checked });
   const [figures, excess] = [make("div"), Object.assign(make("div", "stack"), { role: "status" })];
-  const sums = refundSums(order, entries);
   const hasSums = sums.units > 0n || sums.money > 0n || sums.open > 0n;
   const notes = present(
     sums.open > 0n && SUMS_OVERLAP,
@@ -114,6 +114,15 @@ function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancel
     };
   };
   return { fields: [fields], plan };
+}
+
+/** While voided money is open, a refund of all the money may only repay that, and the customer still wants the parcel. */
+function cancelTooBox({ open }: RefundSums): HTMLInputElement {
+  const box = checkbox("cancel too", open === 0n);
+  // If the form opens again after a colleague's void, it must not keep a tick that the user has not made.
+  box.toggleAttribute("data-suggested", box.checked);
+  box.oninput = () => box.removeAttribute("data-suggested");
+  return box;
 }
 
 function doneMessage({ currency }: Order, { lines, unshipped, amount }: Terms): string {

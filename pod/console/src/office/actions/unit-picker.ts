@@ -4,8 +4,8 @@ import type { Order, OrderLine } from "kassa-client";
 import { count, make } from "../../dom";
 import { QuantityField } from "../../quantity-field";
 import type { LineUnits } from "../../shared/pricing";
-import { isolate, plainText } from "../../text";
-import { itemName } from "../names";
+import { plainText } from "../../text";
+import { lineName } from "../names";
 import { button, table, toolbar } from "../widgets";
 
 export type UnitPicker = ReturnType<typeof unitPicker>;
@@ -13,7 +13,7 @@ export type UnitPicker = ReturnType<typeof unitPicker>;
 /** Offers up to `most` units of each line. A line without stock, such as postage, has its `initial` units only while all stock is chosen. */
 export function unitPicker(order: Order, most: (line: OrderLine) => number, initial: (line: OrderLine) => number) {
   const rows = [...order.lines.entries()].filter(([, line]) => most(line) > 0).map(([index, line]) => {
-    const name = line.location ? `${itemName(line)} from ${isolate(line.location)}` : itemName(line);
+    const name = lineName(line);
     const units = new QuantityField(0, most(line));
     units.value = initial(line);
     Object.assign(units.control, { name: `units of line ${index}`, required: false, ariaLabel: plainText(`Units of ${name}`) });

@@ -1,10 +1,10 @@
 //! `kassa trace`: where the time of one request went.
 
 use clap::Args;
+use kassa_api::trace::Trace;
 use kassa_api::trace_sampler::SampledRequest;
 use kassa_client::operate::{self, Cluster};
 use kassa_runtime::clock::wall_us;
-use kassa_server::operator::trace::Trace;
 use kassa_terminal::fail::{self, Exit};
 use kassa_terminal::print;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};

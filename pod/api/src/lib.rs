@@ -9,7 +9,7 @@
 //!    `stray_quantity` guards the edits of a cart, and `test_data` guards `batch_init`.
 //! 4. [`shop`] waits for the [`concurrency_limit`], and sends the operation to the event loop.
 //! 5. [`outcome`] turns the result into one of the [`answers`], or into a [`problem`]. [`bulk`] combines many results.
-//! 6. [`request_metrics`] counts the request, and the [`trace_sampler`] decides whether to keep its trace.
+//! 6. [`request_metrics`] counts the request, and the [`trace_sampler`] decides whether to keep its [`trace`].
 //!
 //! # Middleware
 //! [`browsers`] uses tower-http for the pages' security headers, for gzip, and against writes from other sites. A program's sale
@@ -46,6 +46,7 @@ mod stray_quantity;
 mod test_data;
 #[cfg(test)]
 pub mod testing;
+pub mod trace;
 pub mod trace_sampler;
 pub mod v1;
 pub mod wire;

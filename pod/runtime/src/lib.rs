@@ -12,6 +12,7 @@
 //! - [`split_brain`]: stops a cluster that has formed beside an older one.
 //! - [`clock`]: the monotonic clock and the wall clock.
 //! - [`metrics`], `event_log` and [`version`]: what operators see.
+//! - [`mail`]: what pods ask each other on behalf of operators.
 //! - [`faults`] and [`failpoint`]: faults and crashes that tests inject.
 
 pub mod clock;
@@ -21,6 +22,7 @@ pub mod failpoint;
 pub mod faults;
 pub mod handle;
 mod hung_disk;
+pub mod mail;
 pub mod metrics;
 pub mod persist;
 mod reader;

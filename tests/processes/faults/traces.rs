@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::routing::post;
-use kassa_server::operator::trace::Trace;
+use kassa_api::trace::Trace;
 use kassa_testkit::{Plan, Process, eventually, eventually_some, good, printed, scratch, send, told};
 use serde_json::Value;
 use std::collections::BTreeSet;

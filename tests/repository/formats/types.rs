@@ -4,14 +4,15 @@
 //! give it a name, if another type has the same one. A listed type keeps its name here when it is renamed or moved.
 
 use super::qualified::Qualified;
-use kassa_api::trace_sampler;
+use kassa_api::{trace, trace_sampler};
 use kassa_books::{cursor, cut};
 use kassa_contract::ledger::{Balance, Chain, Head, LedgerAnswer, LedgerOp};
 use kassa_contract::{money, orders, request, v1};
 use kassa_fabric::hello;
 use kassa_node::{self as node, locate, log, message};
 use kassa_protocols::{eventual, ids, paxos};
-use kassa_server::operator::{self, report, trace};
+use kassa_runtime::mail;
+use kassa_server::operator::report;
 use kassa_shop::{batch, cluster, disks, ledger, order, payment, plan, stock};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -167,12 +168,12 @@ fn of_level_4() -> Vec<Type> {
 fn of_operators() -> Vec<Type> {
     vec![
         // Operator messages. A report holds all of `/status`.
-        json::<operator::Question>("Question"),
+        json::<mail::Question>("Question"),
         json::<locate::Entity>("Entity"),
         json::<locate::Located>("Located"),
         json::<report::Report>("Report"),
         json::<trace::Marked>("Marked"),
-        example::<operator::Letter>(
+        example::<mail::Letter>(
             "Letter",
             r#"{"id":1,"from":2,"to":3,"is_answer":true,"body":{"Drain":true}}"#,
         ),

@@ -2,13 +2,12 @@
 
 use super::metrics::Sources;
 use super::otlp;
-use super::peers::{Json, Peers, ReceivedQuestion, json};
+use super::peers::{Peers, ReceivedQuestion};
 use super::report::Report;
-use super::trace::{Marked, Trace, steps_of};
 use super::vitals::Vitals;
 use futures_util::future::join_all;
 use hyper::Uri;
-use kassa_api::key::hash_id;
+use kassa_api::trace::{GatheredMarks, Trace, encode_marks, subject_of};
 use kassa_api::trace_sampler::SampledRequest;
 use kassa_contract::level::Level;
 use kassa_node::Node;
@@ -18,9 +17,9 @@ use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::Time;
 use kassa_runtime::clock::wall_us;
 use kassa_runtime::handle::Event;
+use kassa_runtime::mail::{Json, Question, json};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -46,20 +45,6 @@ const EARLIER_US: u64 = 2_500_000;
 /// a separate limit of the same size.
 const KEPT_MAX: usize = 1_024;
 const LISTED_MAX: usize = 20;
-/// The most trace events (marks) in one answer. If a pod has more, it sends the newest.
-const MARKS_MAX: usize = 8_192;
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Question {
-    Report { seconds: u64 },
-    Locate(Entity),
-    Marks { subjects: Vec<u64>, within_us: u64 },
-    Trace(String),
-    Traced,
-    Drain(bool),
-    Mark(Level),
-    Raise { level: Level, marked: BTreeMap<PodId, DiskId> },
-}
 
 pub struct Cluster {
     pub sources: Sources,
@@ -140,8 +125,7 @@ impl Cluster {
                     })
                     .await?;
                 let start_us = wall_us().saturating_sub(handle.clock().now().0);
-                let latest = marks.iter().skip(marks.len().saturating_sub(MARKS_MAX));
-                json(&latest.map(|&mark| Marked::new(self.peers.me, start_us, mark)).collect::<Vec<_>>())
+                encode_marks(self.peers.me, start_us, &marks)
             }
             Question::Trace(id) => json(&self.kept.lock().iter().flatten().rfind(|trace| trace.is(&id))),
             Question::Traced => {
@@ -158,14 +142,18 @@ impl Cluster {
 
     /// Asks one pod. Returns `None` if the pod does not answer, or answers `null`.
     async fn ask<A: DeserializeOwned>(&self, pod: PodId, question: &Question) -> Option<A> {
-        let answer = if pod == self.peers.me {
-            tokio::time::timeout(OWN_WAIT, self.answer(question.clone())).await.ok()??
+        serde_json::from_str(self.ask_for_json(pod, question).await?.get()).ok()?
+    }
+
+    /// Like [`Self::ask`], but does not decode the answer.
+    async fn ask_for_json(&self, pod: PodId, question: &Question) -> Option<Json> {
+        if pod == self.peers.me {
+            tokio::time::timeout(OWN_WAIT, self.answer(question.clone())).await.ok()?
         } else {
             let wait =
                 if matches!(question, Question::Marks { .. }) { MARKS_DIRECT_WAIT } else { DIRECT_WAIT };
-            self.peers.ask(pod, json(question), wait).await?
-        };
-        serde_json::from_str(answer.get()).ok()?
+            self.peers.ask(pod, question.encode(), wait).await
+        }
     }
 
     /// Returns the pods in order of number, including this pod. `only_linked` leaves out the pods that this pod is not
@@ -178,9 +166,7 @@ impl Cluster {
     }
 
     async fn ask_all<A: DeserializeOwned>(&self, question: Question) -> Vec<A> {
-        // Ask only connected pods for trace events (marks). The events are in ring buffers, which would be overwritten during
-        // the wait for a dead pod.
-        let pods = self.pods(matches!(question, Question::Marks { .. }));
+        let pods = self.pods(false);
         join_all(pods.into_iter().map(|pod| self.ask(pod, &question))).await.into_iter().flatten().collect()
     }
 
@@ -235,39 +221,43 @@ impl Cluster {
         if let Some(trace) = kept.into_iter().max_by_key(|trace| trace.steps.last().map(|step| step.at_us)) {
             return Some(trace);
         }
-        let subject = hash_id(id.as_bytes()).0;
-        let steps = steps_of(subject, &self.marks(vec![subject], 0).await);
+        let subject = subject_of(&id);
+        let steps = self.marks(vec![subject], 0).await.steps_of(subject);
         (!steps.is_empty()).then_some(Trace { id, request: None, steps })
     }
 
     /// Gathers trace events (marks) from all pods. `subjects` are hashed request ids. A checkout attempt records its events
     /// under an id of its own, so a second query adds the attempts that the first query found.
-    async fn marks(&self, mut subjects: Vec<u64>, since_us: u64) -> Vec<Marked> {
-        let question = |subjects| Question::Marks { subjects, within_us: wall_us().saturating_sub(since_us) };
-        let marks = self.ask_all::<Vec<Marked>>(question(subjects.clone())).await.concat();
-        if marks.iter().all(|mark| mark.attempt.is_none()) {
+    async fn marks(&self, mut subjects: Vec<u64>, since_us: u64) -> GatheredMarks {
+        let marks = self.ask_for_marks(subjects.clone(), since_us).await;
+        let attempts = marks.attempts();
+        if attempts.is_empty() {
             return marks;
         }
-        subjects.extend(marks.iter().filter_map(|mark| mark.attempt));
-        self.ask_all::<Vec<Marked>>(question(subjects)).await.concat()
+        // Ask for the requests again too. The marks of one round have the same time, so only a single answer gives their order.
+        subjects.extend(attempts);
+        self.ask_for_marks(subjects, since_us).await
+    }
+
+    /// Asks only connected pods. The marks are in ring buffers, which would be overwritten during the wait for a dead pod.
+    async fn ask_for_marks(&self, subjects: Vec<u64>, since_us: u64) -> GatheredMarks {
+        let question = Question::Marks { subjects, within_us: wall_us().saturating_sub(since_us) };
+        let answers =
+            join_all(self.pods(true).into_iter().map(|pod| self.ask_for_json(pod, &question))).await;
+        GatheredMarks::decode(&answers.into_iter().flatten().collect::<Vec<_>>())
     }
 
     async fn keep_traces(&self, collector: Option<Uri>) {
         let exporter = collector.as_ref().map(otlp::Exporter::start);
-        let subject = |sampled: &SampledRequest| hash_id(sampled.id.as_bytes()).0;
         loop {
             self.sources.shop.trace_sampler().wait().await;
             self.sources.shop.trace_sampler().set_pods(self.pods(true).len());
             tokio::time::sleep(GATHER_EVERY).await;
             let sampled = self.sources.shop.trace_sampler().take();
             let Some(oldest) = sampled.iter().map(|sampled| sampled.began_us).min() else { continue };
-            let marks =
-                self.marks(sampled.iter().map(subject).collect(), oldest.saturating_sub(EARLIER_US)).await;
-            let trace = |sampled: SampledRequest| {
-                let steps = steps_of(subject(&sampled), &marks);
-                Trace::new(self.peers.me, sampled, steps)
-            };
-            let traces: Vec<Trace> = sampled.into_iter().map(trace).collect();
+            let subjects = sampled.iter().map(|sampled| subject_of(&sampled.id)).collect();
+            let marks = self.marks(subjects, oldest.saturating_sub(EARLIER_US)).await;
+            let traces = marks.into_traces(self.peers.me, sampled);
             if let Some(exporter) = &exporter {
                 exporter.export(&traces);
             }

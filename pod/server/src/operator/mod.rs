@@ -10,7 +10,7 @@
 //! - `metrics` lists the metrics, [`page`] formats them, and [`process`] reads those of the operating system.
 //! - Each pod makes a [`report`] from its [`vitals`]. The [`console`] shows an `overview` of all reports, and [`findings`]
 //!   diagnoses them.
-//! - `cluster` gathers reports, lookups and [`trace`]s from the `peers`. `otlp` exports traces.
+//! - `cluster` gathers reports, lookups and traces from the `peers`. `otlp` exports traces.
 //! - `lookup` shows one order, user or item.
 //! - `ledger` serves the console and the commands that read the books.
 //! - [`builds`] says which builds the pods run, and [`upgrade`] raises the cluster level.
@@ -33,14 +33,12 @@ pub mod process;
 pub mod report;
 mod routes;
 mod sizes;
-pub mod trace;
 pub mod upgrade;
 pub mod vitals;
 
-pub use cluster::{Cluster, Question};
+pub use cluster::Cluster;
 pub use guard::Guard;
 pub use metrics::Sources;
-pub use peers::Letter;
 
 use kassa_protocols::ids::PodId;
 use kassa_runtime::faults::SlowDisk;

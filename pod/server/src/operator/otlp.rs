@@ -5,10 +5,10 @@
 
 mod spans;
 
-use super::trace::Trace;
 use bytes::Bytes;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Response, Uri};
+use kassa_api::trace::Trace;
 use kassa_contract::text::escape;
 use kassa_net::http::{self, retry_after};
 use kassa_net::trust::Trust;

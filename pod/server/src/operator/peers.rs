@@ -5,10 +5,8 @@
 use kassa_protocols::ids::PodId;
 use kassa_runtime::Handle;
 use kassa_runtime::handle::Event;
+use kassa_runtime::mail::{Json, Letter, Question};
 use parking_lot::Mutex;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -17,24 +15,13 @@ use tokio::time::timeout;
 /// How long to wait in total for another pod's answer, whether it comes directly or is relayed by a third pod.
 const ANSWER_WAIT: Duration = Duration::from_millis(1_200);
 
-pub type Json = Box<RawValue>;
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Letter {
-    id: u64,
-    from: PodId,
-    to: PodId,
-    is_answer: bool,
-    body: Json,
-}
-
 /// A question from another pod, and the pod that delivered it: the asking pod itself, or a pod that forwarded the question.
 pub struct ReceivedQuestion(Letter, PodId);
 
 impl ReceivedQuestion {
     /// Decodes the question. Returns `None` for a question that only a newer version of kassa knows.
-    pub fn question<Q: DeserializeOwned>(&self) -> Option<Q> {
-        serde_json::from_str(self.0.body.get()).ok()
+    pub fn question(&self) -> Option<Question> {
+        Question::decode(&self.0.body)
     }
 }
 
@@ -42,10 +29,6 @@ pub struct Peers {
     pub me: PodId,
     handle: Handle,
     waiting: Mutex<HashMap<u64, oneshot::Sender<Json>>>,
-}
-
-pub fn json(value: &impl Serialize) -> Json {
-    serde_json::value::to_raw_value(value).expect("text and numbers have a JSON form")
 }
 
 impl Peers {
@@ -82,7 +65,7 @@ impl Peers {
     /// Handles a message that has arrived from the pod `by`. A message for another pod is forwarded, an answer goes to the caller
     /// that waits for it, and a question for this pod is returned.
     pub fn receive(&self, by: PodId, bytes: &[u8]) -> Option<ReceivedQuestion> {
-        let letter: Letter = serde_json::from_slice(bytes).ok()?;
+        let letter = Letter::decode(bytes)?;
         if letter.to != self.me {
             self.send(letter.to, &letter);
         } else if letter.is_answer {
@@ -99,6 +82,6 @@ impl Peers {
     }
 
     fn send(&self, by: PodId, letter: &Letter) {
-        self.handle.tell(Event::Mail { to: by, body: json(letter).get().to_owned().into() });
+        self.handle.tell(Event::Mail { to: by, body: letter.encode() });
     }
 }

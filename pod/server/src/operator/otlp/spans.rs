@@ -2,7 +2,7 @@
 //!
 //! A request is one span. Each of its steps is a span below it, which lasts until the next step.
 
-use crate::operator::trace::Trace;
+use kassa_api::trace::Trace;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_128;
 

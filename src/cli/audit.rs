@@ -16,11 +16,13 @@ Example:
   kassa audit                      checks the cluster in ./kassa-data
   kassa audit --from yesterday     checks only the entries since then, and says what it takes as given
   kassa audit s3://shop/kassa      checks a backup, and says which times it can restore
+  kassa audit s3://shop/kassa --from \"10min ago\"
+                                   also fails if the backup has stopped
 
 Every balance must be the sum of its entries, and every checkout must have taken its money and its units exactly once.
 The cluster sells meanwhile. A large shop is sorted in TMPDIR. With tokens, KASSA_TOKEN needs the right `operate`.
 A backup's files are compared with their checksums. Then the backup is restored into TMPDIR, which needs room for one copy.
-Exit codes: 0 the books balance; 1 they do not, or a file is damaged; 3 the audit could not be finished.")]
+Exit codes: 0 the books balance; 1 they do not, or a file is damaged; 3 the audit could not be finished, or the backup ends before --from.")]
 pub struct AuditArgs {
     /// A backup, in place of a cluster: a directory, or s3://BUCKET/PREFIX
     #[arg(value_name = "BACKUP", conflicts_with_all = ["url", "data"])]

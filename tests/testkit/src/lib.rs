@@ -33,4 +33,4 @@ pub use plan::Plan;
 pub use ports::{keep_ports, ports, ports_of_up};
 pub use process::{Process, kill, limit_files};
 pub use up::Up;
-pub use wait::{PATIENCE, eventually, eventually_some, side_by_side};
+pub use wait::{PATIENCE, eventually, eventually_some, eventually_within, side_by_side};

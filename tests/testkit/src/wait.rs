@@ -14,12 +14,22 @@ pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
 
 /// The first thing that is as wanted; what was instead is said if none ever is.
 #[track_caller]
-pub fn eventually_some<T, E: std::fmt::Debug>(what: &str, mut look: impl FnMut() -> Result<T, E>) -> T {
+pub fn eventually_some<T, E: std::fmt::Debug>(what: &str, look: impl FnMut() -> Result<T, E>) -> T {
+    eventually_within(PATIENCE, what, look)
+}
+
+/// Like [`eventually_some`], for what kassa does so seldom that [`PATIENCE`] is too short.
+#[track_caller]
+pub fn eventually_within<T, E: std::fmt::Debug>(
+    patience: Duration,
+    what: &str,
+    mut look: impl FnMut() -> Result<T, E>,
+) -> T {
     let started = Instant::now();
     loop {
         match look() {
             Ok(seen) => return seen,
-            Err(instead) => assert!(started.elapsed() < PATIENCE, "never: {what}; last: {instead:?}"),
+            Err(instead) => assert!(started.elapsed() < patience, "never: {what}; last: {instead:?}"),
         }
         std::thread::sleep(LOOK_EVERY);
     }

@@ -2,12 +2,13 @@
 
 use super::{Shop, last_time};
 use kassa_books::backup::{MANIFEST, Sizes};
-use kassa_testkit::{Process, eventually, expect, run};
+use kassa_testkit::{PATIENCE, Process, eventually, eventually_within, expect, kassa, project, read, run};
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 const LATEST: &str = "the latest time that can be restored is ";
+const TOO_OLD: &str = "the backup is too old";
 const NONE: &str = "no time can be restored from this backup";
 
 /// The time that follows `words` in a command's output.
@@ -150,4 +151,48 @@ fn a_second_backup_is_whole_across_a_merge_of_the_tail() {
     expect(0, &mut shop.restore("new", &["--at", &until]));
     shop.switch("new", 1, 2);
     assert_eq!(shop.export(), before);
+}
+
+#[test]
+fn a_stopped_backup_is_too_old_and_a_running_one_of_an_idle_shop_is_not() {
+    let shop = Shop::start(1);
+    shop.buy("last");
+    // An audit waits until stock has all sales. From then on the shop is idle.
+    expect(0, &mut shop.operate(&["audit"]));
+    let check = |place: &str, from: &str| {
+        run(kassa().args(["audit", &shop.path(place), "--from", from]).env("TMPDIR", shop.dir.path()))
+    };
+    let follow_second = || {
+        let follower = Process::start(shop.operate(&["backup", &shop.path("second"), "--follow"]), 0);
+        eventually("it has the shop", || check("second", "1h ago").all().contains("the books balance"));
+        follower
+    };
+    let (_first, second) = (shop.follow(), follow_second());
+    assert_eq!(second.terminate().0, Some(0));
+
+    // The manual's check passes for both, since both have the last ten minutes.
+    assert!(read(&project("docs/backup.md")).contains(r#"kassa audit s3://offsite/shop --from "10min ago""#));
+    for place in ["backup", "second"] {
+        check(place, "10min ago").expect(0, "the books balance");
+    }
+    let stopped_at = time_after(&check("second", "2999-01-01").all(), "it ends at ");
+    check("second", &stopped_at).expect(0, "the books balance");
+
+    // A moment after the stop stands for the manual's ten minutes. While nothing sells, `--follow` runs once a minute.
+    let later =
+        (stopped_at.parse::<jiff::Timestamp>().unwrap() + jiff::SignedDuration::from_millis(1)).to_string();
+    let mut checked_manifest = Vec::new();
+    eventually_within(2 * PATIENCE, "the running backup passes", || {
+        let manifest = fs::read(shop.path(&format!("backup/{MANIFEST}"))).unwrap();
+        let is_new = std::mem::replace(&mut checked_manifest, manifest) != checked_manifest;
+        (is_new && check("backup", &later).all().contains("the books balance")).then_some(()).ok_or("too old")
+    });
+    check("second", &later).expect(3, &format!("{TOO_OLD}: it ends at {stopped_at}, and --from is {later}"));
+
+    // An earlier time was asked for, so the backup's age is not what is wrong.
+    let earlier = expect(3, shop.audit_backup().args(["--at", &stopped_at, "--from", &later]));
+    assert!(earlier.contains("has not begun") && !earlier.contains(TOO_OLD), "{earlier}");
+
+    let _second = follow_second();
+    eventually("it has caught up", || check("second", &later).all().contains("the books balance"));
 }

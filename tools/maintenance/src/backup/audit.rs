@@ -9,16 +9,18 @@ use kassa_books::backup::Error;
 use kassa_books::backup::reader::{self, Moment};
 use kassa_books::backup::restore::Extent;
 use kassa_books::period::Period;
+use kassa_books::shapes::time;
 use kassa_books::spill::WithScratch;
 use kassa_client::books::temporary_scratch;
 use kassa_client::progress;
 use kassa_contract::ledger::LedgerTime;
 use kassa_terminal::exit::say;
+use kassa_terminal::fail;
 
 /// Verifies every file, restores the time `at` into a temporary directory, and audits `period` in the result.
 ///
 /// # Errors
-/// If the target or the temporary directory fails, or the backup does not have that time.
+/// If the target or the temporary directory fails, the backup does not have that time, or it ends before `period` begins.
 pub fn run(place: Location, at: Option<LedgerTime>, period: Period) -> anyhow::Result<Verdict> {
     kassa_client::runtime()?.block_on(verify_and_audit(place, at, period))
 }
@@ -54,6 +56,17 @@ async fn verify_and_audit(
     ));
 
     let moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
+    if let (None, Some(from)) = (at, period.from)
+        && moment.time < from
+    {
+        return Err(fail::impossible(format!(
+            "{store}: the backup is too old: it ends at {}, and --from is {}\n\
+             check that `kassa backup` still runs for this place, and read its log",
+            time(moment.time),
+            time(from)
+        ))
+        .into());
+    }
     let copy = TemporaryCopy::restore(&store, moment, LedgerTime(0), Extent::Cluster, workspace).await?;
     let restored = WithScratch(&copy.restored, temporary_scratch());
     Ok(audit_period(&restored, period, progress::show("auditing"))

@@ -6,17 +6,14 @@ The links of three pods go through relays on loopback, which hold back what they
 
 import contextlib
 import json
-import queue
-import socket
 import subprocess
 import sys
 import tempfile
-import threading
 import time
-from dataclasses import dataclass
 from pathlib import Path
 
 from cluster import PODS, ask
+from distance import Network
 
 PORT = 24000
 ROUND_TRIPS_MS = (0, 1, 10)
@@ -24,56 +21,11 @@ SECONDS = 4
 READY_WITHIN_S = 30
 
 
-@dataclass
-class Network:
-    one_way_s: float = 0
-
-    def relay(self, listener: socket.socket, port: int) -> None:
-        while True:
-            near = listener.accept()[0]
-            try:
-                far = socket.create_connection(("127.0.0.1", port))
-            except OSError:
-                near.close()
-                continue
-            for source, sink in ((near, far), (far, near)):
-                sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                held: queue.SimpleQueue[tuple[float, bytes]] = queue.SimpleQueue()
-                threading.Thread(target=self.take, args=(source, held), daemon=True).start()
-                threading.Thread(target=pass_on, args=(held, sink), daemon=True).start()
-
-    def take(self, source: socket.socket, held: queue.SimpleQueue[tuple[float, bytes]]) -> None:
-        with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
-                held.put((time.monotonic() + self.one_way_s, data))
-        held.put((0, b""))
-
-
-def pass_on(held: queue.SimpleQueue[tuple[float, bytes]], sink: socket.socket) -> None:
-    with contextlib.suppress(OSError):
-        while (next_up := held.get())[1]:
-            if (wait_s := next_up[0] - time.monotonic()) > 0:
-                time.sleep(wait_s)
-            sink.sendall(next_up[1])
-        sink.shutdown(socket.SHUT_RDWR)
-
-
-def start_relays() -> Network:
-    network = Network()
-    for pod in range(PODS):
-        listener = socket.create_server(("127.0.0.1", PORT + 300 + pod))
-        threading.Thread(target=network.relay, args=(listener, PORT + 200 + pod), daemon=True).start()
-    return network
-
-
-def start_pods(ends: contextlib.ExitStack, kassa: str, leaders: str) -> None:
+def start_pods(ends: contextlib.ExitStack, network: Network, kassa: str, leaders: str) -> None:
     folder = Path(ends.enter_context(tempfile.TemporaryDirectory()))
-    peers = ",".join(f"{pod}=127.0.0.1:{PORT + 300 + pod}" for pod in range(PODS))
     for pod in range(PODS):
-        ports = [f"--{name}=127.0.0.1:{PORT + 100 * at + pod}" for at, name in enumerate(["http", "operator", "fabric"])]
-        settings = [f"--pod={pod}", f"--peers={peers}", f"--data={folder / str(pod)}", f"--set=cluster.leaders={leaders}"]
-        settings.append("--set=cluster.join_only=false")
-        process = ends.enter_context(subprocess.Popen([kassa, "serve", *ports, *settings], stderr=subprocess.DEVNULL))
+        command = network.pod_command(kassa, pod, folder, leaders)
+        process = ends.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL))
         ends.callback(process.kill)
     deadline = time.monotonic() + READY_WITHIN_S
     while any(ask(PORT + pod, "GET", "/readyz")[0] != 200 for pod in range(PODS)):
@@ -91,13 +43,13 @@ def median_ms(kassa: str) -> float:
 def main() -> None:
     if len(sys.argv) != 2:
         raise SystemExit(__doc__)
-    kassa, network = sys.argv[1], start_relays()
+    kassa, network = sys.argv[1], Network(PORT)
     for leaders in ("gathered", "spread"):
         with contextlib.ExitStack() as ends:
-            network.one_way_s = 0
-            start_pods(ends, kassa, leaders)
+            network.round_trip_ms = 0
+            start_pods(ends, network, kassa, leaders)
             for round_trip_ms in ROUND_TRIPS_MS:
-                network.one_way_s = round_trip_ms / 2000
+                network.round_trip_ms = round_trip_ms
                 print(f"leaders {leaders}, {round_trip_ms:2} ms between pods: {median_ms(kassa):5.1f} ms", flush=True)
 
 

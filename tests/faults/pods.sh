@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # For scripts that start each pod themselves. They set $layout, with a letter for each pod's zone, and $pods, the pods' numbers.
-# $founders is the number of pods that form the cluster, if not all do.
+# $founders is the number of pods that form the cluster, if not all do. With replace_after_s=0, only `kassa replace` refills a pod.
 # shellcheck source=tests/faults/lib.sh
 . "$(dirname "$0")/lib.sh"
 layout=
@@ -10,9 +10,9 @@ shop=http://127.0.0.1:$((port - 100))
 pids=()
 trap 'kill_pods "${!pids[@]}"; clean_up' EXIT
 
-# Like `eventually`, for the minutes that moves may take.
+# Like `eventually`, for the minutes that moves may take, or for $patience_s.
 patiently() {
-  local until=$((SECONDS + 600))
+  local until=$((SECONDS + ${patience_s:-600}))
   until "$@" >"$work/said" 2>&1; do
     [ "$SECONDS" -lt "$until" ] || fail "never: $*: $(cat "$work/said")"
     sleep 0.3
@@ -31,7 +31,8 @@ start_pod() {
   # An older release may lack this key, and would refuse it as a flag.
   KASSA_CLUSTER_JOIN_ONLY=false "${3:-$kassa}" serve --pod "$1" --data "$data/pod-$1/disk" --peers "$peers" --with-parent $$ \
     --http "127.0.0.1:$((port + $1))" --operator "127.0.0.1:$((port + 100 + $1))" --fabric "127.0.0.1:$((port + 200 + $1))" \
-    --set cluster.replace_lost_after_s=1 ${2:+--set "cluster.zone=$2"} --set "cluster.pods=${founders:-${#pods[@]}}" \
+    --set "cluster.replace_lost_after_s=${replace_after_s:-1}" ${2:+--set "cluster.zone=$2"} \
+    --set "cluster.pods=${founders:-${#pods[@]}}" \
     --faults-from-stdin <>"$work/faults-$1" >>"$data/pod-$1/log" 2>&1 &
   pids[$1]=$!
 }
@@ -60,6 +61,11 @@ start_nginx() {
 
 # all_report CONDITION: whether all running pods answer, and each status meets this condition of jq.
 all_report() { statuses "${#pods[@]}" | jq -e "length == ${#pids[@]} and all($1)"; }
+are_ready() { all_report '.not_ready == [] and all(.disks[]; .whole) and all(.shards[]; .leader and (.behind | not))'; }
+
+# The purchases that the running pods have committed since they started.
+sold() { statuses "${#pods[@]}" | jq 'map(.committed) | add'; }
+has_sold() { [ "$(sold)" -ge "$1" ]; }
 
 buy() { clients_begin --orders purchases --rate "$rate" --clients 256 --items 200 --users 200; }
 report() { printf '%s, %s: ' "$layout" "$1" && clients_end; }

@@ -15,13 +15,10 @@ read -ra layouts <<<"${LAYOUTS:-abca abcabc aaabbbccc}"
 # Runs an operator's command through a pod of zone b.
 operate() { "$kassa" "$@" --url "http://127.0.0.1:$((port + 100 + $(pods_in b | tail -n 1)))"; }
 
-are_ready() { all_report '.not_ready == [] and all(.disks[]; .whole) and all(.shards[]; .leader and (.behind | not))'; }
 is_spread() { all_report "(.zones.pods | length) == ${#pods[@]} and .zones.critical == [] and (.plan.left_to_move // 0) == 0"; }
 
 doctor_says() { { operate doctor || true; } | grep -E "$1"; }
 
-sold() { statuses "${#pods[@]}" | jq 'map(.committed) | add'; }
-has_sold() { [ "$(sold)" -ge "$1" ]; }
 # Waits until the running pods lead all shards, and have sold the load of two more seconds.
 sells_on() {
   local running

@@ -5,7 +5,7 @@ import { cpSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { makeFolder } from "./project.mjs";
 
-const LAST_RELEASE = "3e7d9a6d";
+const LAST_RELEASE = "98cf1319";
 const ROOT = `${import.meta.dirname}/../..`;
 
 test("the examples in the last release's READMEs", (t) => {

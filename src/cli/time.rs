@@ -5,9 +5,18 @@ use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, ZonedDateTime};
 use kassa_books::shapes::{self, ledger_time};
+use kassa_client::zone::{self, UnclearZone};
 use kassa_contract::ledger::LedgerTime;
 use kassa_terminal::exit::say;
 use kassa_terminal::fail::{self, Failure};
+
+/// Why a text cannot be read as a time.
+#[derive(Debug, PartialEq, Eq)]
+enum Fault {
+    Text(&'static str),
+    /// The text names no zone, and the default zone is unclear.
+    Zone(UnclearZone),
+}
 
 /// Parses the time that was given for `flag`, and prints how it was understood. The default time zone is this
 /// machine's.
@@ -15,15 +24,17 @@ use kassa_terminal::fail::{self, Failure};
 /// # Errors
 /// If the text is not a time, or is ambiguous.
 pub fn read(flag: &str, text: &str) -> Result<LedgerTime, Failure> {
-    let now = Timestamp::now().to_zoned_datetime(TimeZone::try_system().unwrap_or(TimeZone::UTC));
-    let found = parse(text, &now).map_err(|why| {
-        fail::usage(format!(
+    let found = parse(text, Timestamp::now(), zone::local()).map_err(|fault| match fault {
+        Fault::Text(why) => fail::usage(format!(
             "{flag} {text}: {why}\ngive a time such as \"2026-03-01 14:05\", \"2026-03-01 14:05:30 Europe/Berlin\", \
              2026-03-01T13:05:00Z or \"10min ago\""
-        ))
+        )),
+        Fault::Zone(why) => fail::usage(format!(
+            "{flag} {text}: this time needs a zone, but {why}\nset TZ to the name of your zone, which has the form \
+             Area/City, or write that name after the time"
+        )),
     })?;
-    let (time, zone) = (ledger_time(found.timestamp()), found.time_zone().iana_name());
-    let zone = zone.map_or_else(|| format!("UTC{}", found.strftime("%:z")), str::to_owned);
+    let (time, zone) = (ledger_time(found.timestamp()), zone::name(&found));
     say(&format!(
         "{flag} is read as {} in {zone}, which is {}",
         found.strftime("%A, %Y-%m-%d %H:%M:%S"),
@@ -54,15 +65,16 @@ pub fn is_relative(text: &str) -> bool {
     !text.trim_start().get(..5).is_some_and(|year| year.ends_with('-'))
 }
 
-fn parse(text: &str, now: &ZonedDateTime) -> Result<ZonedDateTime, &'static str> {
-    const NO_TIME: &str = "this is no time";
+fn parse(text: &str, now: Timestamp, local: Result<TimeZone, UnclearZone>) -> Result<ZonedDateTime, Fault> {
+    const NO_TIME: Fault = Fault::Text("this is no time");
+    let now = now.to_zoned_datetime(local.clone().unwrap_or(TimeZone::UTC));
     let text = text.trim();
     let lower = text.to_ascii_lowercase();
     if lower == "now" {
-        return Ok(now.clone());
+        return Ok(now);
     } else if lower.split_whitespace().next_back() == Some("ago") {
         if has_word(text, "M") {
-            return Err("M may be months or minutes: write mo or min");
+            return Err(Fault::Text("M may be months or minutes: write mo or min"));
         }
         return lower.parse::<Span>().and_then(|span| now.checked_add(span)).map_err(|_| NO_TIME);
     }
@@ -78,8 +90,8 @@ fn parse(text: &str, now: &ZonedDateTime) -> Result<ZonedDateTime, &'static str>
     let mut words: Vec<&str> = text.split_whitespace().collect();
     let is_zone = |word: &mut &str| !word.starts_with(|first: char| first.is_ascii_digit());
     let zone = match (words.len() > 1).then(|| words.pop_if(is_zone)).flatten() {
-        Some(word) => parse_zone(word).ok_or("the time zone is unknown")?,
-        None => now.time_zone().clone(),
+        Some(word) => parse_zone(word).ok_or(Fault::Text("the time zone is unknown"))?,
+        None => local.map_err(Fault::Zone)?,
     };
     if let [both] = words[..]
         && let Some((day, time)) = both.split_once('T').filter(|(day, _)| !day.is_empty())
@@ -103,7 +115,9 @@ fn parse(text: &str, now: &ZonedDateTime) -> Result<ZonedDateTime, &'static str>
     let (day, time) = day.zip(time).ok_or(NO_TIME)?;
     let twice_or_never =
         "the zone's clocks change then, so they show this time twice or never: add an offset such as +01:00";
-    zone.into_ambiguous_zoned_datetime(day.to_datetime(time)).unambiguous().map_err(|_| twice_or_never)
+    zone.into_ambiguous_zoned_datetime(day.to_datetime(time))
+        .unambiguous()
+        .map_err(|_| Fault::Text(twice_or_never))
 }
 
 fn parse_zone(word: &str) -> Option<TimeZone> {
@@ -122,8 +136,10 @@ mod tests {
 
     #[test]
     fn times_are_read_as_people_type_them() {
-        let now: ZonedDateTime = "2026-03-02T00:30:00+01:00[Europe/Berlin]".parse().unwrap();
-        let read = |text| parse(text, &now).map(|it| shapes::time(ledger_time(it.timestamp())));
+        let now: Timestamp = "2026-03-02T00:30:00+01:00".parse().unwrap();
+        let berlin = TimeZone::get("Europe/Berlin").unwrap();
+        let read =
+            |text| parse(text, now, Ok(berlin.clone())).map(|it| shapes::time(ledger_time(it.timestamp())));
         for (text, time) in [
             ("2026-03-01 14:05", "2026-03-01T13:05:00.000Z"),
             (" 2026-03-01T14:05:30.25 ", "2026-03-01T13:05:30.250Z"),
@@ -156,13 +172,34 @@ mod tests {
         ] {
             assert!(read(text).is_err(), "{text}");
         }
-        assert!(read("2026-10-25 02:30").unwrap_err().contains("twice or never"));
+        assert!(matches!(read("2026-10-25 02:30"), Err(Fault::Text(why)) if why.contains("twice or never")));
         assert_eq!(["10m ago", "14:05", "2026-03-01 14:05"].map(is_relative), [true, true, false]);
     }
 
     #[test]
+    fn only_a_local_time_without_a_zone_needs_a_clear_default() {
+        let now: Timestamp = "2026-03-02T12:00:00Z".parse().unwrap();
+        let unclear = UnclearZone::Unknown("PST".to_owned());
+        let read = |text| parse(text, now, Err(unclear.clone())).map(|it| it.timestamp().to_string());
+        for text in
+            ["2026-03-01 14:05", "2026-03-01T14:05", "2026-03-01", "14:05", "today", "yesterday 14:05"]
+        {
+            assert_eq!(read(text), Err(Fault::Zone(unclear.clone())), "{text}");
+        }
+        for (text, time) in [
+            ("now", "2026-03-02T12:00:00Z"),
+            ("10min ago", "2026-03-02T11:50:00Z"),
+            ("2026-03-01T14:05:00Z", "2026-03-01T14:05:00Z"),
+            ("2026-03-01 14:05 +02:00", "2026-03-01T12:05:00Z"),
+            ("yesterday 14:05 Asia/Tokyo", "2026-03-01T05:05:00Z"),
+        ] {
+            assert_eq!(read(text).as_deref(), Ok(time), "{text}");
+        }
+    }
+
+    #[test]
     fn every_zone_is_read_in_every_form() {
-        let now: ZonedDateTime = "2026-03-02T12:00:00+00:00[UTC]".parse().unwrap();
+        let now: Timestamp = "2026-03-02T12:00:00Z".parse().unwrap();
         let zones: Vec<_> = jiff::tz::db().available().map(|name| name.to_string()).collect();
         assert!(zones.iter().any(|zone| zone == "America/Chicago"));
         for zone in &zones {
@@ -170,7 +207,8 @@ mod tests {
             {
                 for name in [zone.clone(), zone.to_lowercase()] {
                     let text = format!("{time} {name}");
-                    let read = parse(&text, &now).map(|it| it.time_zone().iana_name().map(str::to_owned));
+                    let read = parse(&text, now, Ok(TimeZone::UTC))
+                        .map(|it| it.time_zone().iana_name().map(str::to_owned));
                     assert_eq!(read, Ok(Some(zone.clone())), "{text}");
                     assert_eq!(is_relative(&text), !time.starts_with("2026"), "{text}");
                     assert!(!has_word(&text, "m"), "a trim would refuse {text}");

@@ -14,6 +14,7 @@
 //! | [`demo`] | the demo in the console of `kassa up`: customers who buy while pods fail |
 //! | [`test_data`] | keeps the demo, `bench` and `verify` out of a real shop |
 //! | [`csv`], [`progress`] | the columns of exported files, and progress bars |
+//! | [`zone`] | the time zone of a time that names none |
 
 pub mod books;
 pub mod csv;
@@ -27,6 +28,7 @@ pub mod status;
 mod target;
 pub mod test_data;
 mod token;
+pub mod zone;
 
 pub use target::{CONNECT_WAIT, Target};
 pub use token::Token;

@@ -3,6 +3,7 @@
 mod advice;
 mod counted_at;
 mod edits;
+mod missing_columns;
 mod moves;
 mod nightly;
 mod opening_stock;
@@ -11,6 +12,8 @@ mod races;
 mod random;
 mod scopes;
 mod shops;
+mod stranded_units;
+mod time_zones;
 mod undo;
 
 use crate::operators::FEW_SHARDS;

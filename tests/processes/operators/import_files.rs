@@ -118,7 +118,12 @@ fn a_flag_settles_what_is_ambiguous() {
         (b"sku;price\nA;1.234", "--decimal comma for the second", "--decimal comma", "A|1234|\n"),
         (b"sku;price;stock\nA;5;1.200", "may mean", "--decimal comma", "A|5|1200\n"),
         (b"sku;price;stock\nA;5,5;1.000", "may mean", "--decimal comma", "A|5.5|1000\n"),
-        (b"Variant SKU;Variant Price\nA;1.200\nB;7,25", "may mean", "--decimal comma", "A|1200|\nB|7.25|\n"),
+        (
+            b"Variant SKU;Variant Price;Status\nA;1.200;active\nB;7,25;active",
+            "may mean",
+            "--decimal comma",
+            "A|1200|\nB|7.25|\n",
+        ),
         (b"sku,price\n\xf7\xe0\xe9-1,2", "--encoding", "--encoding windows-1251", "чай-1|2|\n"),
         (b"sku,price\nCaf\x8e,2", "--encoding", "--encoding macintosh", "Café|2|\n"),
         (b"sku,price\nKo\xe8ka,2", "--encoding", "--encoding windows-1250", "Kočka|2|\n"),
@@ -194,26 +199,26 @@ fn a_file_that_is_no_table_is_told_so() {
 }
 
 const SHOPIFY: &str = "\
-Handle,Title,Body (HTML),Variant SKU,Variant Inventory Qty,Variant Price,Variant Compare At Price,Image Src,Price / India
-mug,Mug,\"<p>Blue,\nlarge</p>\",'0042,5,1.250,9.00,a.jpg,600
-mug,,,MUG-XL,-2,8.00,,,
-mug,,,,,,,b.jpg,
-card,Card,,'tis,,25.00,,,
+Handle,Title,Body (HTML),Variant SKU,Variant Inventory Qty,Variant Price,Variant Compare At Price,Image Src,Price / India,Status
+mug,Mug,\"<p>Blue,\nlarge</p>\",'0042,5,1.250,9.00,a.jpg,600,active
+mug,,,MUG-XL,-2,8.00,,,,
+mug,,,,,,,b.jpg,,
+card,Card,,'tis,,25.00,,,,active
 ";
 
 #[test]
 fn exports_are_read_as_they_are() {
     assert_eq!(shown(SHOPIFY), "0042|1.25|5\nMUG-XL|8|0\n'tis|25|\n");
     let newer = "Title,URL handle,SKU,Price,Inventory quantity,Product image URL\nMug,mug,M,7.25,3,a.jpg\n,mug,,,,b.jpg\n";
-    assert_eq!(shown(newer), "M|7.25|3\n");
-    let without_sku = shown("Handle,Variant SKU,Variant Price\nmug,,7.25\n");
+    assert_eq!(read_with("--partial", newer), "M|7.25|3\n");
+    let without_sku = read_with("--partial", "Handle,Variant SKU,Variant Price\nmug,,7.25\n");
     assert!(without_sku.starts_with("row 2, column \"Variant SKU\": the item has no id"), "{without_sku}");
 
     let woocommerce = "\u{feff}ID,Type,SKU,\"In stock?\",Stock,\"Sale price\",\"Regular price\",Parent\n\
         1,variable,tee,1,40,,,\n2,variation,tee-s,1,parent,9,\"12,50\",tee\n3,\"variation, virtual\",'-tee,0,'-3,,13,tee\n\
         4,grouped,set,1,,,20,\n5,simple,draft,1,,,,\n6,simple,'007,1,4,,2,\n";
     let rows = "tee|| off sale\ntee-s|12.5|\n-tee|13|0\nset|| off sale\ndraft|| off sale\n'007|2|4\n";
-    assert_eq!(read_with("--sale-prices=false", woocommerce), rows);
+    assert_eq!(read_with("--sale-prices=false --partial", woocommerce), rows);
 
     let kassa = "\u{feff}sku,price,available,reserved,held,on_hand,version\r\n'=1,1.234,1,2,3,6,9\r\n''a,1,0,0,0,0,1\r\n e\u{301} ,1,0,0,0,0,1\r\n";
     assert_eq!(shown(kassa), "=1|1.234|6\n'a|1|0\n e\u{301} |1|0\n");
@@ -262,7 +267,7 @@ fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
         kassa: row 5, column "Variant SKU": the item has no id; give --ids-from-handles missing, or fill it in
         kassa: nothing was imported: file.csv has 3 bad rows; --skip-bad-rows imports the other rows
         exit 1
-    "#]].assert_eq(&dry_run("", SHOPIFY_WITHOUT_SKUS));
+    "#]].assert_eq(&dry_run("--partial", SHOPIFY_WITHOUT_SKUS));
     expect![[r#"
         {"sku":"wrap","price":"2","stock":0}
         {"sku":"MAP","price":"5","stock":1}
@@ -271,19 +276,19 @@ fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
         kassa: skipped 2 rows (2-3), such as row 2: "HAT" is also in row 3; give each product a SKU of its own, or give --ids-from-handles missing-or-repeated if that SKU is no item yet
         kassa: the file has 2 items and 2 bad rows; nothing was imported
         exit 1
-    "#]].assert_eq(&dry_run("--skip-bad-rows --ids-from-handles missing", SHOPIFY_WITHOUT_SKUS));
-    let made = read_with("--ids-from-handles all", SHOPIFY_WITHOUT_SKUS);
+    "#]].assert_eq(&dry_run("--partial --skip-bad-rows --ids-from-handles missing", SHOPIFY_WITHOUT_SKUS));
+    let made = read_with("--partial --ids-from-handles all", SHOPIFY_WITHOUT_SKUS);
     assert_eq!(made, "hat:Blue:XL|9|4\nhat:Red:XL|9|2\nwrap|2|0\nmap|5|1\n");
 
     let no_column = "Handle,Option1 Value,Variant Price\nhat,Blue,9\nhat,,\n";
     assert!(shown(no_column).contains("--ids-from-handles all"), "{}", shown(no_column));
-    assert_eq!(read_with("--ids-from-handles missing", no_column), "hat:Blue|9|\n");
+    assert_eq!(read_with("--partial --ids-from-handles missing", no_column), "hat:Blue|9|\n");
     assert!(read_with("--ids-from-handles all", "sku,price\nA,1\n").contains("needs items with a column"));
 }
 
 #[test]
 fn only_missing_and_repeated_skus_are_replaced_alike_in_products_and_inventory() {
-    let flag = "--ids-from-handles missing-or-repeated";
+    let flag = "--partial --ids-from-handles missing-or-repeated";
     assert_eq!(read_with(flag, SHOPIFY_WITHOUT_SKUS), "hat:Blue:XL|9|4\nhat:Red:XL|9|2\nwrap|2|0\nMAP|5|1\n");
     let inventory = "Handle,Option1 Value,Option2 Value,SKU,Location,Available\n\
         hat,Blue,XL,HAT,x,4\nhat,Red,XL,HAT,y,2\nmap,,,MAP,x,1\nmap,,,MAP,y,3\n";
@@ -300,7 +305,7 @@ fn a_long_id_from_a_handle_ends_in_a_hash() {
     let file = format!("Handle,Option1 Value,Variant Price\n{handle},S,1\n{handle},XL,2\n{handle},XS,3\n");
     let start = "é".repeat(55);
     assert_eq!(
-        read_with("--ids-from-handles all", file),
+        read_with("--partial --ids-from-handles all", file),
         format!("{handle}:S|1|\n{start}~0554539465c3d695|2|\n{start}~72bc2a3000e6dad0|3|\n")
     );
 }
@@ -312,8 +317,8 @@ fn a_refusal_of_a_woocommerce_export_names_the_flag_for_product_numbers() {
         ("ID,SKU,Regular price\n7,A,1\n8,A,2\n", "missing-or-repeated", "id:7|1|\nid:8|2|\n"),
         ("ID,Regular price\n7,1\n8,2\n", "all", "id:7|1|\nid:8|2|\n"),
     ] {
-        assert!(shown(file).contains(&format!("--ids-from-handles {mode}")), "{}", shown(file));
-        assert_eq!(read_with(&format!("--ids-from-handles {mode}"), file), rows);
+        refuses("--partial", file, &format!("--ids-from-handles {mode}"));
+        assert_eq!(read_with(&format!("--partial --ids-from-handles {mode}"), file), rows);
     }
 }
 
@@ -322,7 +327,7 @@ fn all_bad_rows_are_skipped_and_listed() {
     let skipping = |file: &str| read_with("--skip-bad-rows", file);
     // Only a later row shows that the first row is wrong.
     assert_eq!(skipping("sku,price,stock\nA,7,25,\nB,1,2\n"), "B|1|2\n");
-    assert_eq!(skipping("Variant SKU;Variant Price\nA;1.200\nB;7,25\n"), "B|7.25|\n");
+    assert_eq!(skipping("Variant SKU;Variant Price;Status\nA;1.200;active\nB;7,25;active\n"), "B|7.25|\n");
     assert_eq!(skipping("customer,balance\nann,1\nbob,2\nann,3\n"), "bob|2|\n");
     // Nothing tells how many rows an open quote has swallowed.
     assert!(skipping("sku,price\nA,1\n\"B,2\nC,3\n").starts_with("row 3: a cell begins with a quote"));
@@ -340,9 +345,9 @@ fn a_dry_run_shows_what_it_has_read_even_from_a_pipe() {
     child.stdin.take().unwrap().write_all(SHOPIFY.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
     expect![[r#"
-        {"sku":"0042","price":"1.25","stock":5,"name":"Mug"}
-        {"sku":"MUG-XL","price":"8","stock":0,"name":"Mug"}
-        {"sku":"'tis","price":"25","stock":null,"name":"Card"}
+        {"sku":"0042","price":"1.25","stock":5,"name":"Mug","for_sale":true}
+        {"sku":"MUG-XL","price":"8","stock":0,"name":"Mug","for_sale":true}
+        {"sku":"'tis","price":"25","stock":null,"name":"Card","for_sale":true}
         kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty", name from "Title"
         kassa: row 2, column "Price / India": the price of another market is not imported, unless --column price=NAME names it
         kassa: row 3: a negative stock is counted as 0

@@ -1,5 +1,6 @@
 //! Items and customers, as the cluster shows them.
 
+use crate::report::{counted, list, quote};
 use kassa_contract::currency::Currency;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -65,6 +66,19 @@ impl Account {
     /// The available units at all locations together.
     pub fn available_anywhere(&self) -> u64 {
         self.all_locations().map(|(_, units)| units.available).fold(0, u64::saturating_add)
+    }
+
+    /// The available units for a message, with their locations if the item has named ones.
+    pub fn describe_available(&self) -> String {
+        let available = counted(self.available_anywhere(), "available unit");
+        let stocked =
+            self.all_locations().filter(|(_, units)| units.available > 0 && !self.locations.is_empty());
+        let places = stocked.map(|(location, units)| match location {
+            Some(location) => format!("{} at {}", units.available, quote(location)),
+            None => format!("{} without a location", units.available),
+        });
+        let places = list(places, usize::MAX);
+        if places.is_empty() { available } else { format!("{available} ({places})") }
     }
 
     const fn unnamed_units(&self) -> Units {

@@ -9,6 +9,10 @@ pub const BY_HAND: &str = "in the office or with PUT /v1/items/{sku}";
 /// Where staff change an item's units.
 pub const BY_ADJUSTMENT: &str = "in the office or with PUT /v1/items/{sku}/adjustments/{id}";
 
+/// How staff move units from an old item to a new one, since a transfer stays within one item.
+pub const MOVE_UNITS: &str = "give the new item the old one's locations, and move the available units by two adjustments \
+                              with \"delta\" at each location";
+
 /// Follows each advice to give `--counted-at`. A system that misses a shipment still lists the shipped units, and the flag would
 /// put them on sale again.
 pub const COUNTED_AT_CONDITION: &str = "--counted-at is right only for a physical count, or for a system that sees every \

@@ -10,7 +10,6 @@ use kassa_client::Target;
 use kassa_client::http::{Reply, Request};
 use kassa_client::repeat::{self, Policy, REPEAT_FOR, Repeater};
 use kassa_contract::level::Level;
-use kassa_contract::v1::ROWS_MAX;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -27,7 +26,7 @@ const POLICY: Policy = Policy {
 /// The longest URI to send. Pods and nginx accept 8 KiB, but nginx also counts the rest of the request line.
 const URI_BYTES_MAX: usize = 8000;
 /// The most elements that a pod lists on one page.
-pub const PAGE_MAX: usize = 1000;
+const PAGE_MAX: usize = 1000;
 /// The first page of a statement, which nearly always has the entry that is looked for.
 const FIRST_ENTRIES: usize = 10;
 /// One request reads the feed of at most 512 shards, and a cluster may have 2,048.
@@ -116,16 +115,15 @@ impl Client {
         Ok(written.done.into_iter().map(|row| (row.id, Ok(()))).chain(refused).collect())
     }
 
-    /// Looks up any number of ids. Returns the accounts that exist, by id.
+    /// Looks up 128 ids at most. Returns the accounts that exist, by id.
     pub async fn accounts(
         &self,
         kind: Kind,
         ids: impl Iterator<Item = &str>,
     ) -> anyhow::Result<HashMap<String, Account>> {
         let mut queries: Vec<String> = Vec::new();
-        for (index, parameter) in ids.map(|id| format!("id={}", encode(id))).enumerate() {
-            // One query may have 128 ids.
-            match queries.last_mut().filter(|_| !index.is_multiple_of(ROWS_MAX)) {
+        for parameter in ids.map(|id| format!("id={}", encode(id))) {
+            match queries.last_mut() {
                 Some(last) if last.len() + parameter.len() < URI_BYTES_MAX => last.extend(["&", &parameter]),
                 _ => queries.push(format!("/v1/{kind}s?{parameter}")),
             }
@@ -169,6 +167,20 @@ impl Client {
                 }
             }
             limit = PAGE_MAX.min(10 * limit);
+            cursor = page.cursor;
+            if cursor.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Lists all items, or all customers.
+    pub async fn each_account(&self, kind: Kind, mut each: impl FnMut(Account)) -> anyhow::Result<()> {
+        let list = format!("/v1/{kind}s?");
+        let mut cursor = None;
+        loop {
+            let page = self.page::<Account>(&list, PAGE_MAX, cursor.as_deref()).await?;
+            page.data.into_iter().for_each(&mut each);
             cursor = page.cursor;
             if cursor.is_none() {
                 return Ok(());

@@ -38,6 +38,9 @@ pub enum EntryKind {
     /// Units were paid for, whether they have left the stock or wait to be shipped.
     #[serde(rename = "stock.sold", alias = "stock.committed")]
     Sold,
+    /// Units wait for a card payment.
+    #[serde(rename = "stock.held")]
+    Held,
     /// A shipment was voided, so its units are on hand again.
     #[serde(rename = "stock.unshipped")]
     Unshipped,
@@ -66,8 +69,13 @@ impl StockEntry {
         match self.kind {
             EntryKind::Adjusted | EntryKind::Unshipped | EntryKind::WrittenOff => true,
             EntryKind::Opened => self.delta != 0,
-            EntryKind::Sold | EntryKind::Other => false,
+            EntryKind::Sold | EntryKind::Held | EntryKind::Other => false,
         }
+    }
+
+    /// Whether more units may be available after the entry than before it.
+    pub const fn may_free_units(&self) -> bool {
+        !matches!(self.kind, EntryKind::Sold | EntryKind::Held)
     }
 
     pub fn is_made_by(&self, adjustment_id: &str) -> bool {

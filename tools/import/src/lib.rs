@@ -63,7 +63,7 @@ Example:
 
 Items have the columns sku, and price, stock, name or for_sale. Customers have customer and optionally balance. The exports of
 Shopify, WooCommerce and kassa are read as they are. Without --counted-at, a count is opening stock: it is set only for an item
-that has never had units. An export of Shopify's or WooCommerce's products is the whole catalogue, unless --partial is given.
+that has never had units. An export of Shopify's or WooCommerce's products is the whole catalogue with its statuses, unless --partial is given.
 If any row is wrong, nothing is imported, unless --skip-bad-rows is given.
 After an interruption, the same command finishes the work and doubles nothing. With tokens, KASSA_TOKEN needs the right `shop`.")]
 pub struct ImportArgs {
@@ -182,7 +182,7 @@ async fn plan_and_apply(
         let why = "--counted-at is in trimmed history, so the later changes are unknown; count again";
         return Err(fail::usage(why).into());
     }
-    table.link(plan::find_linked_items(table, client).await.map_err(stopped)?);
+    plan::link_labels(table, client).await.map_err(stopped)?;
     say_all(table.describe_links());
     let name = args.id.as_deref().unwrap_or_default();
     let planner = Planner::new(table, client, name, counted_at).await.map_err(stopped)?;
@@ -203,6 +203,7 @@ async fn plan_and_apply(
         return Ok(refuse(&notes, &why));
     }
     say_all(notes);
+    say_all(unlisted.note_idle_units().filter(|_| summary.has_put_on_sale_without_units));
     let mut applied = Ok(());
     if !args.dry_run {
         summary = Summary::default();

@@ -61,7 +61,7 @@ pub struct Options {
     /// Create no items for products that Shopify's or WooCommerce's online shop does not sell, such as drafts
     #[arg(long)]
     pub(crate) published_only: bool,
-    /// Say that Shopify's or WooCommerce's export has only a part of what the shop sells. Otherwise each item that is on sale, and that no row names, is reported
+    /// Say that Shopify's or WooCommerce's export has only a part of what the shop sells. Otherwise the file needs a column of statuses, and each item that is on sale, and that no row names, is reported
     #[arg(long)]
     pub(crate) partial: bool,
 }

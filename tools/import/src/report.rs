@@ -11,6 +11,8 @@ use std::{fmt, io};
 const QUOTED_CHARS_MAX: usize = 130;
 /// The most lines of a short listing, and the most ranges of rows in each of them.
 const SHORT_LISTING: (usize, usize) = (50, 10);
+/// How many items a message names. It gives the number of any further ones.
+pub const ITEMS_NAMED_MAX: usize = 50;
 
 /// A fault of the whole file. It ends the import, whatever the flags are.
 #[derive(Debug, thiserror::Error)]
@@ -52,11 +54,13 @@ pub struct Message {
     /// What is particular to this row, such as its cell.
     pub detail: String,
     pub text: Text,
+    /// The detail is an item, and the line of this kind names each such item instead of only the first.
+    pub names_each: bool,
 }
 
 impl Message {
     pub fn new(severity: Severity, row: u64, text: impl Into<Text>) -> Self {
-        Self { severity, row, column: None, detail: String::new(), text: text.into() }
+        Self { severity, row, column: None, detail: String::new(), text: text.into(), names_each: false }
     }
 
     /// Reports a count or a balance, with its id and any named location.
@@ -76,22 +80,43 @@ pub struct Report {
     kinds: BTreeMap<(Severity, Option<String>, Text), Occurrences>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Occurrences {
-    /// The lowest row, and its detail.
-    first: (u64, String),
+    /// The details that the line shows, by their rows, which are the lowest.
+    details: BTreeMap<u64, String>,
+    names_each: bool,
     rows: Vec<u64>,
 }
 
 impl Extend<Message> for Report {
     fn extend<T: IntoIterator<Item = Message>>(&mut self, messages: T) {
-        for Message { severity, row, column, detail, text } in messages {
-            let none = || Occurrences { first: (u64::MAX, String::new()), rows: Vec::new() };
-            let kind = self.kinds.entry((severity, column, text)).or_insert_with(none);
+        for Message { severity, row, column, detail, text, names_each } in messages {
+            let kind = self.kinds.entry((severity, column, text)).or_default();
             kind.rows.push(row);
-            if row < kind.first.0 {
-                kind.first = (row, detail);
+            kind.names_each = names_each;
+            kind.details.entry(row).or_insert(detail);
+            if kind.details.len() > if names_each { ITEMS_NAMED_MAX } else { 1 } {
+                kind.details.pop_last();
             }
+        }
+    }
+}
+
+impl Occurrences {
+    /// The rows, and the words that precede the shared text.
+    fn place_and_detail(&self, ranges_max: usize) -> (String, String) {
+        let (row, detail) = self.details.first_key_value().expect("a kind has a message");
+        let rows = distinct(&self.rows);
+        let all_rows = format!("{} rows ({})", rows.len(), ranges(&rows, ranges_max));
+        if rows.len() == 1 {
+            (format!("row {row}"), detail.clone())
+        } else if self.names_each {
+            let items = self.details.values().map(|item| item.trim_end().to_owned());
+            (all_rows, format!("each of {} ", list_first(items, rows.len() as u64)))
+        } else if detail.is_empty() {
+            (all_rows, String::new())
+        } else {
+            (format!("{all_rows}, such as row {row}"), detail.clone())
         }
     }
 }
@@ -120,15 +145,11 @@ impl Report {
 
     fn lines(&self, severity: Severity, ranges_max: usize) -> Vec<String> {
         let mut kinds = Vec::from_iter(self.kinds.iter().filter(|(kind, _)| kind.0 == severity));
-        kinds.sort_by_key(|(_, it)| it.first.0);
+        // A short listing must not cut off the lines that name each item.
+        kinds.sort_by_key(|(_, it)| (!it.names_each, it.details.keys().next().copied()));
         let mut lines = Vec::new();
-        for ((_, column, text), Occurrences { first: (row, detail), rows }) in kinds {
-            let rows = distinct(rows);
-            let place = match (rows.len(), ranges(&rows, ranges_max)) {
-                (1, _) => format!("row {row}"),
-                (count, ranges) if detail.is_empty() => format!("{count} rows ({ranges})"),
-                (count, ranges) => format!("{count} rows ({ranges}), such as row {row}"),
-            };
+        for ((_, column, text), occurrences) in kinds {
+            let (place, detail) = occurrences.place_and_detail(ranges_max);
             let column = column.as_ref().map(|name| format!(", column {}", quote(name))).unwrap_or_default();
             lines.push(format!("{place}{column}: {detail}{text}"));
         }
@@ -167,6 +188,14 @@ pub fn list(mut texts: impl Iterator<Item = String>, shown_max: usize) -> String
     let mut shown = Vec::from_iter(texts.by_ref().take(shown_max));
     shown.extend(texts.next().map(|_| "…".to_owned()));
     shown.join(", ")
+}
+
+/// Joins the first of `total` texts, and says how many are left out.
+pub fn list_first(first: impl ExactSizeIterator<Item = String>, total: u64) -> String {
+    match (total - first.len() as u64, list(first, usize::MAX)) {
+        (0, texts) => texts,
+        (more, texts) => format!("{texts}, and {more} more"),
+    }
 }
 
 /// Quotes and joins locations, of which an item has no more than are shown.

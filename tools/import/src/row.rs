@@ -27,10 +27,7 @@ pub struct Row {
     pub location: Option<String>,
     /// `stock` is 0 because Shopify says "not stocked". Such a count creates no location.
     pub is_not_stocked: bool,
-    /// Shopify or WooCommerce sells the product without keeping count of its units.
-    pub is_untracked: bool,
-    /// WooCommerce does not keep count of the units, and a person has marked the product as out of stock.
-    pub is_marked_out_of_stock: bool,
+    pub stock_status: StockStatus,
     /// The empty name removes an item's name.
     pub name: Option<Wanted<String>>,
     pub for_sale: Option<Wanted<bool>>,
@@ -42,11 +39,39 @@ pub struct Row {
     pub is_unsold: bool,
     /// `for_sale` is true because Shopify or WooCommerce sells the product.
     pub is_published: bool,
-    /// The file has a column of statuses or types, but does not say whether this product is published.
-    pub lacks_status: bool,
+    /// WooCommerce's product only groups others.
+    pub is_parent: bool,
+    /// The file should say whether this product is published, but does not.
+    pub status_gap: Option<StatusGap>,
     /// The row is ignored if its item does not exist.
     pub is_optional: bool,
     pub other_ids: Vec<OtherId>,
+}
+
+/// What Shopify or WooCommerce says about a product's units, apart from their number.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum StockStatus {
+    /// The shop keeps count of the units, or the file does not say.
+    #[default]
+    Unremarkable,
+    /// The shop sells the product without keeping count.
+    Untracked,
+    /// WooCommerce does not keep count, so a person has set this mark.
+    MarkedInStock,
+    /// WooCommerce does not keep count, so a person has set this mark.
+    MarkedOutOfStock,
+    /// The file lacks the column `Stock`, so the mark may come from a person, or from WooCommerce's own number.
+    OutOfStockForUnknownReason,
+}
+
+/// Why a file does not say whether a product is published.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StatusGap {
+    NoStatusColumn,
+    /// The file lacks the column in which a variant names its product.
+    NoProductColumn,
+    /// The file lacks the product's row, or a cell with a status is empty.
+    NoCell,
 }
 
 /// An id that an earlier import may have given to a product of Shopify or WooCommerce.
@@ -120,6 +145,12 @@ impl<T: PartialEq> Wanted<T> {
 }
 
 impl Row {
+    /// The row of a product that is skipped since its shop does not sell it. It takes an existing item off sale, and creates none.
+    pub fn unsold(number: u64, id: String) -> Self {
+        let for_sale = Some(Wanted::stated(false));
+        Self { number, id, for_sale, is_unsold: true, is_optional: true, ..Self::default() }
+    }
+
     pub fn money(&self) -> Option<Money> {
         self.amount.as_ref().map(|it| it.value)
     }

@@ -1,11 +1,8 @@
 //! What an import has done, or would do.
 
-use crate::report::{Message, Report, Severity, counted, list, quote};
+use crate::report::{ITEMS_NAMED_MAX, Message, Report, Severity, counted, list, list_first, quote};
 use crate::row::Kind;
 use kassa_contract::text::escape;
-
-/// How many of the items that it creates a run names. A first import creates all of them.
-const NEW_ITEMS_NAMED_MAX: usize = 50;
 
 /// What has become of one item or customer.
 #[derive(Default)]
@@ -16,6 +13,8 @@ pub struct Outcome {
     pub created: Option<String>,
     pub is_changed: bool,
     pub sale_change: Option<SaleChange>,
+    /// Whether the plan creates the item or puts it on sale, although it has no units.
+    pub goes_on_sale_without_units: bool,
     pub price_changes: Vec<PriceChange>,
     /// How many of its counts an earlier run under this `--id` had set.
     pub counted_before: u64,
@@ -56,6 +55,7 @@ pub struct Summary {
     first_created: Vec<String>,
     price_lines: Vec<String>,
     sale_changes: Vec<SaleChange>,
+    pub has_put_on_sale_without_units: bool,
     pub report: Report,
 }
 
@@ -66,13 +66,14 @@ impl Summary {
             Outcome { is_imported: false, .. } => {}
             Outcome { created: Some(id), .. } => {
                 self.new += 1;
-                if self.first_created.len() < NEW_ITEMS_NAMED_MAX {
+                if self.first_created.len() < ITEMS_NAMED_MAX {
                     self.first_created.push(id);
                 }
             }
             Outcome { is_changed: true, .. } => self.changed += 1,
             Outcome { .. } => self.unchanged += 1,
         }
+        self.has_put_on_sale_without_units |= outcome.goes_on_sale_without_units;
         self.counted_before += outcome.counted_before;
         self.price_lines.extend(outcome.price_changes.iter().map(PriceChange::line));
         self.sale_changes.extend(outcome.sale_change);
@@ -90,11 +91,7 @@ impl Summary {
     }
 
     fn created_line(&self) -> String {
-        let skus = list(self.first_created.iter().map(|sku| quote(sku)), NEW_ITEMS_NAMED_MAX);
-        match self.new - self.first_created.len() as u64 {
-            0 => format!("created: {skus}"),
-            more => format!("created: {skus}, and {more} more"),
-        }
+        format!("created: {}", list_first(self.first_created.iter().map(|sku| quote(sku)), self.new))
     }
 
     fn sale_lines(&self) -> Vec<String> {

@@ -9,6 +9,8 @@ use serde_json::{Value, json};
 
 const SHOPIFY: &str = "Handle,Status,Variant SKU,Variant Inventory Qty,Variant Price\n";
 const WOOCOMMERCE: &str = "ID,Type,SKU,Published,Stock,Regular price\n";
+pub(super) const SALES: &str =
+    "SKU,Published,Date sale price starts,Date sale price ends,Sale price,Regular price\n";
 
 impl Shop {
     /// The import must fail with this advice, and must recommend no flag before it.
@@ -94,14 +96,9 @@ fn on_reading_a_file() {
         "choose with --column sku=sku",
         "--column=sku=sku",
     );
-    shop.follows(
-        "a --partial",
-        "SKU,Sale price,Regular price\nSALE,15,20\n",
-        "give --sale-prices to",
-        "--sale-prices",
-    );
-    shop.advises("a", "SKU,Date sale price ends,Sale price,Regular price\nSALE,soon,15,20\n", "correct it");
-    shop.accepts("a --partial", "SKU,Date sale price ends,Sale price,Regular price\nSALE,2020-01-01,15,20\n");
+    shop.follows("a --partial", format!("{SALES}SALE,1,,,15,20\n"), "give --sale-prices to", "--sale-prices");
+    shop.advises("a", format!("{SALES}SALE,1,,soon,15,20\n"), "correct it");
+    shop.accepts("a --partial", &format!("{SALES}SALE,1,,2020-01-01,15,20\n"));
     shop.advises("a", "sku,price\nSUMMED,7\nTotal,7\n", "delete the row");
     shop.accepts("a", "sku,price\nSUMMED,7\n");
     shop.advises("a", "sku,price\nGOOD,8\nBAD,x\n", "--skip-bad-rows imports the other rows");
@@ -394,7 +391,7 @@ fn on_a_location_flag_that_no_item_has() {
 fn on_names() {
     let shop = Shop::start();
     let file = |title: &str| {
-        format!("Handle,Title,Option1 Value,Variant SKU,Variant Price\nmug,{title},Red,MUG,7\n")
+        format!("Handle,Title,Status,Option1 Value,Variant SKU,Variant Price\nmug,{title},active,Red,MUG,7\n")
     };
     shop.accepts("nightly", &file("Mug"));
     shop.notes("nightly", &file("Cup"), "--column name=\"Title\" replaces all names");

@@ -136,8 +136,8 @@ fn a_shop_s_export_gets_a_note_with_the_condition() {
     let shop = Shop::start();
     let name = format!("count --partial --counted-at={}", shop.now());
     let condition = "only for a physical count, or for a system that sees every shipment";
-    shop.notes(&name, "Variant SKU,Variant Price,Variant Inventory Qty\nA,5,3\n", condition);
-    shop.notes(&name, "SKU,Regular price,Stock\nB,5,3\n", condition);
+    shop.notes(&name, "Status,Variant SKU,Variant Price,Variant Inventory Qty\nactive,A,5,3\n", condition);
+    shop.notes(&name, "SKU,Published,Regular price,Stock\nB,1,5,3\n", condition);
     shop.notes(&name, "Handle,SKU,COO,Leeds\na,A,,0\n", condition);
     assert!(!shop.accepts(&name, "sku,price,stock\nC,5,3\n").contains(condition));
 }

@@ -1,13 +1,12 @@
 //! The reports of the manual's nightly job, and what comes of their advice.
 
 use super::{Shop, sell};
-use kassa_testkit::{kassa, run};
 use serde_json::json;
 
 const HEADER: &str = "Handle,Title,Status,Variant SKU,Variant Price\n";
 const LAMP: &str = "lamp,Lamp,active,LAMP-1,50\n";
 const MUG: &str = "mug,Mug,active,MUG,7\n";
-const JOB: &str = "nightly --currency=EUR --ids-from-handles=missing --column=stock=";
+pub(super) const JOB: &str = "nightly --currency=EUR --ids-from-handles=missing --column=stock=";
 
 impl Shop {
     fn with_lamp_and_mug() -> Self {
@@ -57,7 +56,8 @@ fn the_item_of_a_changed_sku_is_reported_until_staff_have_moved_its_units() {
 #[test]
 fn a_new_item_that_has_got_the_file_s_count_is_counted_and_gets_no_further_units() {
     let shop = Shop::start();
-    let file = |sku: &str| format!("Variant SKU,Variant Price,Variant Inventory Qty\n{sku},50,10\n");
+    let file =
+        |sku: &str| format!("Status,Variant SKU,Variant Price,Variant Inventory Qty\nactive,{sku},50,10\n");
     shop.accepts("opening", &file("OLD"));
     sell(shop.port(), "1", "OLD");
     shop.advises(
@@ -93,13 +93,13 @@ fn a_row_whose_id_cannot_be_read_is_to_be_corrected_first() {
     shop.accepts(&job, &format!("{HEADER}{MUG}{LAMP}"));
 
     // A parent needs no id.
-    let file = "Type,SKU,Regular price\nvariable,,\nsimple,MUG,7\n";
+    let file = "Type,SKU,Published,Regular price\nvariable,,1,\nsimple,MUG,1,7\n";
     let (_, _, said) = shop.import_at(shop.port(), "nightly --currency=EUR", file);
     assert!(said.contains("no row names \"LAMP-1\"") && !said.contains("no id can be read"), "{said}");
 }
 
 #[test]
-fn a_product_that_is_marked_as_out_of_stock_is_reported_until_it_is_counted() {
+fn a_product_that_is_marked_as_out_of_stock_is_reported_until_it_is_counted_and_is_noted_when_it_is_back() {
     let shop = Shop::start();
     let file = "ID,Type,SKU,Published,In stock?,Stock,Regular price\n1,simple,CAKE,1,0,,20\n";
     shop.accepts(JOB, file);
@@ -109,42 +109,31 @@ fn a_product_that_is_marked_as_out_of_stock_is_reported_until_it_is_counted() {
     shop.put("items/CAKE/adjustments/none", r#"{"count": 2, "reason": "out of stock"}"#);
     shop.accepts(JOB, file);
     assert_eq!(shop.json("items/CAKE")["available"], 0);
-}
 
-#[test]
-fn the_dates_of_a_sale_are_read_in_the_zone_that_the_run_names() {
-    let shop = Shop::start();
-    // This time has passed in Tokyo, and is still to come in UTC.
-    let end = (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(4)).strftime("%F %T");
-    shop.write_file(format!("SKU,Date sale price ends,Sale price,Regular price\nLAMP,{end},30,50\n"));
-    let import = |zone: &str, flag: &str| {
-        let mut command = kassa();
-        command.env("TZ", zone).arg("import").arg(shop.dir.path().join("file.csv"));
-        run(command.args(["--id=nightly", flag, &format!("--url=127.0.0.1:{}", shop.port())]))
-    };
-    for (zone, name, price) in
-        [("UTC", "UTC", "30"), ("Asia/Tokyo", "Asia/Tokyo", "50"), ("JST-9", "UTC+09:00", "50")]
-    {
-        import(zone, "--sale-prices")
-            .expect(0, &format!("in the time zone {name}; if the shop has another, set TZ"));
-        assert_eq!(shop.get("items/LAMP", "price"), price);
+    let back_in_stock = file.replace(",1,0,,", ",1,1,,");
+    for _night in 0..2 {
+        shop.notes(
+            JOB,
+            &back_in_stock,
+            "\"CAKE\" is marked as in stock in the file, but has no units; count its units",
+        );
     }
-    import("Asia/Tokio", "--sale-prices").expect(1, "TZ is \"Asia/Tokio\", which is none");
-    assert_eq!(shop.get("items/LAMP", "price"), "50");
-    import("Asia/Tokio", "--sale-prices=false").expect(0, "1 unchanged");
-    shop.write_file("SKU,Date sale price ends,Sale price,Regular price\nLAMP,,30,50\n");
-    import("Asia/Tokio", "--sale-prices").expect(0, "from 50 to 30");
+    shop.put("items/CAKE/adjustments/baked", r#"{"count": 12, "reason": "in stock"}"#);
+    assert!(!shop.accepts(JOB, &back_in_stock).contains("CAKE"));
+    assert_eq!(shop.json("items/CAKE")["available"], 10);
 }
 
 #[test]
 fn the_inventory_finds_the_variants_whose_options_are_linked_to_metafields() {
     let shop = Shop::start();
-    // The candidates of one batch fill several lookups.
     let rows = |row: fn(usize) -> String| String::from_iter((0..150).map(row));
-    let products = rows(|size| format!("shirt,light-blue,{size}-5,Cotton,,20\n"));
+    let products = rows(|size| format!("shirt,light-blue,{size}-5,Cotton,,20,active\n"));
     let options = "Handle,Option1 Value,Option2 Value,Option3 Value";
     let flag = "--ids-from-handles=missing";
-    shop.accepts(&format!("products {flag}"), &format!("{options},Variant SKU,Variant Price\n{products}"));
+    shop.accepts(
+        &format!("products {flag}"),
+        &format!("{options},Variant SKU,Variant Price,Status\n{products}"),
+    );
     let inventory = rows(|size| format!("shirt,Light blue,{size}.5,Cotton,,,{size},3\n"));
     let inventory = format!("{options},SKU,COO,Shop,Depot\n{inventory}");
     let said = shop.import(
@@ -160,4 +149,23 @@ fn the_inventory_finds_the_variants_whose_options_are_linked_to_metafields() {
     let repeat = "150 items: 0 new, 0 changed, 150 unchanged; 300 counts set before under this --id";
     shop.import(&format!("inventory {flag}"), &inventory, 0, repeat);
     assert_eq!(shop.catalogue()["shirt:light-blue:149-5:Cotton"], "20, 0 units, 3 at Depot, 149 at Shop");
+}
+
+#[test]
+fn a_label_that_could_mean_two_items_is_counted_once_its_row_has_the_item_s_id() {
+    let shop = Shop::start();
+    let flag = "opening --ids-from-handles=missing";
+    shop.accepts(flag, "Handle,Status,Option1 Value,Variant Price\ntee,active,orange,10\ntee,,orange-1,30\n");
+    let inventory = |rust: &str, orange: &str| {
+        format!("Handle,Option1 Value,SKU,COO,Shop\ntee,Rust,{rust},,2\ntee,Orange,{orange},,50\n")
+    };
+    shop.advises(
+        flag,
+        inventory("", ""),
+        r#""tee:orange" or "tee:orange-1"; write the id of its item into its cell "SKU""#,
+    );
+    assert_eq!(shop.catalogue(), json!({"tee:orange": "10, 0 units", "tee:orange-1": "30, 0 units"}));
+    shop.accepts(flag, &inventory("tee:orange", "tee:orange-1"));
+    let counted = json!({"tee:orange": "10, 0 units, 2 at Shop", "tee:orange-1": "30, 0 units, 50 at Shop"});
+    assert_eq!(shop.catalogue(), counted);
 }

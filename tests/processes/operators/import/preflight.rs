@@ -84,8 +84,10 @@ fn an_unnamed_location_that_has_run_out_is_filled_again() {
 fn a_variant_whose_id_changes_opens_no_second_item() {
     let (shop, name) = (Shop::start(), "a --ids-from-handles=missing-or-repeated --partial");
     let file = |rows: &str| {
-        let rows = rows.replace('|', ",4,9\n");
-        format!("Handle,Option1 Value,Variant SKU,Variant Inventory Qty,Variant Price\n{rows},4,9\n")
+        let rows = rows.replace('|', ",4,9,active\n");
+        format!(
+            "Handle,Option1 Value,Variant SKU,Variant Inventory Qty,Variant Price,Status\n{rows},4,9,active\n"
+        )
     };
     shop.accepts(name, &file("hat,S,H1|cap,S,C1|cap,M,C1|map,S,"));
     let repeated = file("hat,S,H1|hat,M,H1");

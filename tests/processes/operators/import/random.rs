@@ -1,6 +1,7 @@
 //! Random files against random shops, which must all keep the import's rules.
 
 mod catalogue;
+mod export;
 mod nights;
 mod trade;
 

@@ -184,4 +184,10 @@ fn level_2_takes_what_it_can_store_and_asks_for_an_upgrade_for_more() {
     let shopify = "Handle,Status,Variant SKU,Variant Price\na,draft,NEW,1\nb,active,CUP,2\n";
     shop.notes("shopify --partial", shopify, "\"NEW\" is skipped");
     assert!(shop.lacks("NEW") && !shop.lacks("CUP"));
+    shop.refuses(
+        "shopify --partial",
+        &shopify.replace("draft", ""),
+        "has no status in the file, and needs cluster level 3",
+    );
+    assert!(shop.lacks("NEW"));
 }

@@ -83,9 +83,9 @@ fn published_only_creates_no_draft_and_takes_an_existing_one_off_sale() {
 }
 
 #[test]
-fn a_note_counts_the_items_that_are_for_sale_without_units() {
+fn a_note_names_the_items_that_are_for_sale_without_units() {
     let (shop, untracked) = (Shop::start(), products("active", "active").replace("shopify", ""));
-    shop.notes("a", &untracked, "2 rows (2-3), such as row 2: \"MUG\" is for sale, but has no units");
+    shop.notes("a", &untracked, "2 rows (2-3): each of \"MUG\", \"TEA\" is for sale, but has no units");
     assert_eq!(shop.item("MUG"), ["7", "0"]);
     shop.accepts("a --stock-status=false", &untracked);
     assert!(!shop.accepts("b", &untracked).contains("has no units"));
@@ -115,7 +115,7 @@ fn a_product_without_a_price_or_a_parent_is_taken_off_sale_until_staff_put_it_ba
     shop.accepts("opening", &simple);
     shop.accepts("nightly --column=stock= --for-sale=all", &changed);
     assert_eq!(shop.sells(), [true, true]);
-    shop.notes("nightly --column=stock=", &changed, "taken off sale: \"MUG\", \"TEA\"\n");
+    shop.reports("nightly --column=stock=", &changed, "taken off sale: \"MUG\", \"TEA\"\n");
     assert_eq!(shop.sells(), [false, false]);
     assert_eq!([shop.item("MUG"), shop.item("TEA")], [["7", "5"], ["3", "4"]]);
 

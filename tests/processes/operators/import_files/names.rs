@@ -21,7 +21,10 @@ fn a_variant_of_shopify_gets_its_product_s_title_and_its_own_options() {
     let file = "Handle,Title,Option1 Value,Option2 Value,Variant SKU,Variant Price\n\
                 mug,Mug,Blue,XL,A,1\npot,Pot,Default Title,,B,2\nmug,,Red,S,C,3\nmug,,,,,\ncup,,Red,,D,4\n";
     for flags in ["", FLAG] {
-        assert_eq!(names(flags, file), "A|Mug - Blue / XL\nB|Pot\nC|Mug - Red / S\nD|\n");
+        assert_eq!(
+            names(&format!("--partial {flags}"), file),
+            "A|Mug - Blue / XL\nB|Pot\nC|Mug - Red / S\nD|\n"
+        );
     }
 }
 
@@ -62,6 +65,6 @@ fn a_variation_of_woocommerce_gets_its_attributes_and_no_html() {
                 3,variation,B,Salt &amp; Pepper - M,2,id:1,Size,M,\n\
                 4,simple,R&amp;D,Tom&#8217;s R&D &amp;amp; co,2,,Size,M,\n";
     let expected = "A|Salt & Pepper - 1,5 l, Red & blue\nB|Salt & Pepper - M\nR&amp;D|Tom’s R&D &amp; co\n";
-    assert_eq!(names("", file), expected);
+    assert_eq!(names("--partial", file), expected);
     assert_eq!(names("", "sku,name\nA,R&amp;D\n"), "A|R&amp;D\n");
 }

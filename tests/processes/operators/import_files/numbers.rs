@@ -23,7 +23,7 @@ fn a_barcode_is_no_count() {
 
 #[test]
 fn three_decimals_in_an_export_need_evidence() {
-    let file = |other: &str| format!("SKU;Regular price\nA;1.200\nB;{other}\n");
+    let file = |other: &str| format!("SKU;Published;Regular price\nA;1;1.200\nB;1;{other}\n");
     for flags in ["", "--currency EUR", "--currency JPY"] {
         refuses(flags, file("950"), "may mean 1.2 or 1200");
     }

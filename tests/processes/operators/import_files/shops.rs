@@ -76,7 +76,7 @@ card,TRUE,active,CARD,,3,deny,25,,TRUE
 
 #[test]
 fn a_row_of_totals_is_no_product_without_a_sku() {
-    let (flag, file) = ("--ids-from-handles missing", "ID,SKU,Regular price\n13,,20\n");
+    let (flag, file) = ("--partial --ids-from-handles missing", "ID,SKU,Regular price\n13,,20\n");
     assert_eq!(read_with(flag, file), "id:13|20|\n");
     refuses(flag, format!("{file}Total,,20\n"), "looks like a row of totals");
 }
@@ -93,6 +93,71 @@ fn a_published_row_wins_over_a_draft_with_its_id() {
 }
 
 #[test]
+fn a_repeated_id_is_wrong_only_if_several_of_its_products_are_sold() {
+    let file = |first: &str, second: &str| {
+        format!("Handle,Status,Variant SKU,Variant Price\na,{first},MUG,7\nb,{second},MUG,8\n")
+    };
+    assert_eq!(shown(file("archived", "draft")), "MUG|| off sale\n");
+    refuses("--for-sale all", file("archived", "draft"), "is also in row 3");
+    refuses("", file("active", "active"), "is also in row 3");
+}
+
+#[test]
+fn an_export_of_products_needs_one_column_of_statuses_unless_it_is_partial() {
+    for (header, missing, statuses) in [
+        ("Variant SKU,Variant Price,Type", r#""Status" or "Published""#, &["Status", "Published"][..]),
+        ("SKU,Price,URL handle", r#""Status" or "Published""#, &["Status", "Published on online store"]),
+        ("SKU,Regular price,Type", r#""Published""#, &["Published"]),
+    ] {
+        let file = format!("{header}\nA,7,simple\n");
+        for flags in ["", "--for-sale all", "--published-only", "--skip-bad-rows"] {
+            refuses(flags, &file, &format!("row 1: there is no column {missing}, so a product"));
+        }
+        assert_eq!(read_with("--partial", &file), "A|7|\n");
+        for status in statuses {
+            assert_eq!(shown(format!("{header},{status}\nA,7,simple,true\n")), "A|7|\n");
+        }
+    }
+    assert_eq!(shown("Handle,SKU,Location,Available\na,A,x,3\n"), "A||3 at x\n");
+}
+
+#[test]
+fn a_lower_sale_price_of_woocommerce_needs_both_columns_of_dates() {
+    let (starts, ends) = ("Date sale price starts", "Date sale price ends");
+    let file = |column: &str, cells: &str| {
+        format!("SKU,Published,Regular price,Sale price,{column}\nA,1,20,{cells}\n")
+    };
+    for flags in ["", "--sale-prices"] {
+        refuses(flags, file(starts, "15,"), &format!("since the file lacks \"{ends}\"; export or add"));
+        refuses(
+            flags,
+            file(ends, "15,2999-01-01"),
+            &format!("since the file lacks \"{starts}\"; export or add"),
+        );
+        refuses(flags, file("Note", "15,"), &format!("lacks \"{starts}\" and \"{ends}\""));
+        for regular in
+            [file(ends, "15,2001-01-01"), file(starts, "15,2999-01-01"), file(ends, "25,"), file(ends, ",")]
+        {
+            assert_eq!(read_with(flags, regular), "A|20|\n");
+        }
+    }
+    assert_eq!(read_with("--sale-prices=false", file("Note", "15,")), "A|20|\n");
+    assert_eq!(read_with("--sale-prices", file(&format!("{starts},{ends}"), "15,,")), "A|15|\n");
+}
+
+#[test]
+fn sale_prices_needs_woocommerce_s_column_if_prices_are_read() {
+    let file = "SKU,Published,Regular price,Stock\nA,1,20,3\n";
+    refuses(
+        "--sale-prices --partial",
+        file,
+        r#"row 1: there is no column "Sale price", so each running sale would end"#,
+    );
+    assert_eq!([shown(file), read_with("--sale-prices=false", file)], ["A|20|3\n"; 2]);
+    assert_eq!(read_with("--sale-prices --column price=", file), "A||3\n");
+}
+
+#[test]
 fn published_only_ignores_the_faults_of_a_draft() {
     let file = "Handle,Status,Variant SKU,Variant Price\na,draft,,5\nb,draft,CUP,soon\nc,active,MUG,7\n";
     assert_eq!(shown(file).lines().filter(|line| line.starts_with("row ")).count(), 2);
@@ -103,7 +168,7 @@ fn published_only_ignores_the_faults_of_a_draft() {
 fn a_sale_that_runs_now_needs_a_flag() {
     let file = |starts: &str, ends: &str, price: &str| {
         format!(
-            "SKU,Date sale price starts,Date sale price ends,Sale price,Regular price\nA,{starts},{ends},{price},20\n"
+            "SKU,Published,Date sale price starts,Date sale price ends,Sale price,Regular price\nA,1,{starts},{ends},{price},20\n"
         )
     };
     let [before, after] = [-2, 2].map(|hours| {
@@ -136,7 +201,7 @@ fn a_flag_that_would_do_nothing_is_an_error() {
     let french = "UGS,Publié,En stock ?,Tarif promo,Tarif\nA,0,0,15,20\n";
     for flag in ["--published-only", "--sale-prices", "--stock-status"] {
         refuses(&format!("--column sku=UGS --column price=Tarif {flag}"), french, "must be in English");
-        assert_eq!(read_with(flag, "Variant SKU,Variant Price\nA,20\n"), "A|20|\n");
+        assert_eq!(read_with(flag, "Status,Variant SKU,Variant Price\nactive,A,20\n"), "A|20|\n");
     }
     let own = "sku,price,Status,In stock?,Sale price\nA,20,active,0,15\nB,20,draft,1,\n";
     assert_eq!(read_with("--published-only --sale-prices --stock-status", own), "A|15|0\nB|| off sale\n");

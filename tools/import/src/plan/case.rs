@@ -9,7 +9,7 @@ use crate::account::{Account, Units};
 use crate::entry::{StockEntry, WalletEntry};
 use crate::options::Options;
 use crate::read::Header;
-use crate::report::{Message, Severity, wrong_rows};
+use crate::report::{Message, Severity, quote, wrong_rows};
 use crate::row::{Kind, Origin, Row};
 use kassa_contract::level::Level;
 
@@ -28,6 +28,10 @@ pub struct Case<'a> {
 impl Case<'_> {
     pub fn decide(&self, rows: &[Row]) -> Decided<Writes> {
         let mut writes = Writes::default();
+        if let Some(items) = self.run.table.doubtful_items(self.id) {
+            writes.messages.extend(rows.iter().map(|row| doubtful_label(row, items)));
+            return Ok(writes);
+        }
         let is_new = self.account.is_none();
         if is_new {
             writes.messages = self.check_skipped_product(rows)?;
@@ -54,9 +58,9 @@ impl Case<'_> {
             // The plan does not hold if somebody creates the item meanwhile.
             writes.if_version = Some(0);
         }
-        let note = self.note_no_units(&rows, &writes);
-        let report = self.report_out_of_stock(&rows, &writes);
-        writes.messages.extend(note.into_iter().chain(report));
+        self.note_no_units(&rows, &mut writes);
+        let reports = [self.report_out_of_stock(&rows, &writes), self.report_new_parent(&rows, &writes)];
+        writes.messages.extend(reports.into_iter().flatten());
         Ok(writes)
     }
 
@@ -91,6 +95,8 @@ impl Case<'_> {
             let text =
                 "is skipped, since an item that is not for sale needs cluster level 3; run `kassa upgrade`";
             return Err(row.message(severity, text));
+        } else if is_too_low && row.for_sale.is_none() && self.gap_of_new_item(row).is_some() {
+            "has no status in the file, and needs cluster level 3 to be off sale; export its status, or run `kassa upgrade`"
         } else if is_too_low && (has_currency || has_location) {
             "needs cluster level 3; run `kassa upgrade`, or give --currency '' and --location ''"
         } else if is_too_low && row.for_sale.as_ref().is_some_and(|it| !it.value) {
@@ -170,6 +176,18 @@ impl Case<'_> {
     pub fn was_never_on_sale(&self, sku: &str) -> Decided<bool> {
         Ok(self.facts.statement(sku, None, Reach::OnSale)?.was_never_on_sale())
     }
+}
+
+/// Reports a row of Shopify's inventory whose item is in doubt. The text names the items, so that each variant gets a line of
+/// its own.
+fn doubtful_label(row: &Row, items: &[String]) -> Message {
+    let text = format!(
+        "{} gets no count, since its options do not tell whether it is {}; write the id of its item into its cell \"SKU\", \
+         and import the file again under the same --id",
+        quote(&row.id),
+        Vec::from_iter(items.iter().map(|item| quote(item))).join(" or ")
+    );
+    Message::new(Severity::Reported, row.number, text)
 }
 
 /// The item's named locations that none of its rows counts.

@@ -40,6 +40,8 @@ pub struct Writes {
     pub replaced: Vec<(u64, Field, Value)>,
     /// Whether a value of an export is unedited, and differs from the shop's.
     pub has_outdated_values: bool,
+    /// Whether the item is created or put on sale, although it has no units.
+    pub goes_on_sale_without_units: bool,
     pub messages: Vec<Message>,
 }
 
@@ -182,6 +184,7 @@ impl Change {
             created,
             is_changed,
             sale_change,
+            goes_on_sale_without_units: writes.goes_on_sale_without_units,
             price_changes,
             counted_before: writes.counted_before.len() as u64,
             messages: writes.messages.into_iter().chain(reports).collect(),

@@ -5,6 +5,7 @@
 
 use super::period::{Period, Periods};
 use super::statement::{Reach, Statement};
+use crate::account::Units;
 use crate::entry::{StockEntry, WalletEntry};
 use jiff::Timestamp;
 use std::collections::HashMap;
@@ -21,6 +22,8 @@ pub enum Question {
     Statement(StatementKey),
     /// What has happened at a location of the item since this time.
     Period(Option<String>, Timestamp),
+    /// The units at a location of the item, which have changed since the item was looked up.
+    Units(Option<String>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -38,6 +41,7 @@ pub struct Facts {
     pub wallet_adjustments: HashMap<String, Option<WalletEntry>>,
     pub statements: HashMap<StatementKey, Statement>,
     pub periods: Periods,
+    pub newer_units: HashMap<Option<String>, Units>,
 }
 
 impl Facts {
@@ -58,5 +62,9 @@ impl Facts {
 
     pub fn period(&self, location: &Option<String>, start: Timestamp) -> Decided<&Period> {
         self.periods.get(location).ok_or_else(|| Question::Period(location.clone(), start))
+    }
+
+    pub fn newer_units(&self, location: &Option<String>) -> Decided<Units> {
+        self.newer_units.get(location).copied().ok_or_else(|| Question::Units(location.clone()))
     }
 }

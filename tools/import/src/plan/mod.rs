@@ -13,7 +13,9 @@
 //! | `scopes` | refuses a currency or a location that would double something |
 //! | `settings`, `balances` | turn prices, names, `for_sale` and balances into a `change` |
 //! | `counts` | does so for counts, with `opening_counts` and `past_counts` |
+//! | `no_status` | creates an item off sale if the file does not say whether its product is published |
 //! | `no_units` | notes a product that is for sale, but has nothing to sell |
+//! | `new_parents`, `swapped_names` | report units that may belong to another item |
 //! | `out_of_stock`, `unlisted` | report an item that kassa sells, while the file calls it out of stock, or lacks it |
 
 mod balances;
@@ -22,6 +24,8 @@ mod catalog;
 mod change;
 mod counts;
 mod facts;
+mod new_parents;
+mod no_status;
 mod no_units;
 mod opening_counts;
 mod out_of_stock;
@@ -32,6 +36,7 @@ mod scopes;
 mod settings;
 mod similar;
 mod statement;
+mod swapped_names;
 #[cfg(test)]
 pub mod tests;
 mod unlisted;
@@ -40,9 +45,9 @@ pub use change::{Change, Step, Writes};
 pub use period::Periods;
 
 use crate::account::Account;
-use crate::client::{Client, PAGE_MAX};
+use crate::client::Client;
 use crate::entry::StockEntry;
-use crate::read::{Table, Variant};
+use crate::read::Table;
 use crate::row::{Kind, Row};
 use case::Case;
 use catalog::{Catalog, CatalogBuilder};
@@ -53,7 +58,6 @@ use kassa_contract::v1::ROWS_MAX;
 use run::{Run, Sample};
 use serde::de::IgnoredAny;
 use statement::Statement;
-use std::collections::BTreeMap;
 use tokio::sync::OnceCell;
 use unlisted::Unlisted;
 
@@ -120,12 +124,12 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// The items that are on sale, and that a whole catalogue lacks.
+    /// The items that a whole catalogue lacks.
     pub async fn unlisted_items(&self) -> anyhow::Result<Unlisted> {
         let table = self.run.table;
         let mut unlisted = Unlisted::default();
         if table.is_whole_catalogue() {
-            self.each_account(|item| unlisted.check(&item, table)).await?;
+            self.client.each_account(Kind::Items, |item| unlisted.check(&item, table)).await?;
         }
         Ok(unlisted)
     }
@@ -214,49 +218,29 @@ impl<'a> Planner<'a> {
                 self.client.each_entry(id, location.as_deref(), |it| period.push(it, start)).await?;
                 facts.periods.insert(location, period);
             }
+            Question::Units(location) => {
+                let item = self.client.accounts(Kind::Items, [id].into_iter()).await?.remove(id);
+                let units = item.and_then(|item| item.units_at(location.as_deref()));
+                facts.newer_units.insert(location, units.unwrap_or_default());
+            }
         }
         Ok(())
     }
 
     async fn fetch_catalog(&self) -> anyhow::Result<Catalog> {
         let mut builder = CatalogBuilder::new(self.run.table)?;
-        self.each_account(|account| builder.add(account)).await?;
+        self.client.each_account(self.kind(), |account| builder.add(account)).await?;
         Ok(builder.finish())
-    }
-
-    /// Lists all items, or all customers.
-    async fn each_account(&self, mut each: impl FnMut(Account)) -> anyhow::Result<()> {
-        let list = format!("/v1/{}s?", self.kind());
-        let mut cursor = None;
-        loop {
-            let page = self.client.page::<Account>(&list, PAGE_MAX, cursor.as_deref()).await?;
-            page.data.into_iter().for_each(&mut each);
-            cursor = page.cursor;
-            if cursor.is_none() {
-                return Ok(());
-            }
-        }
     }
 }
 
-/// For each id of Shopify's inventory that does not exist because its options are linked to metafields: the item that it means.
-pub async fn find_linked_items(
-    table: &Table<'_>,
-    client: &Client,
-) -> anyhow::Result<BTreeMap<String, String>> {
-    let link = async |variants: anyhow::Result<Vec<Variant>>| {
-        let mut variants = variants?;
-        let own_items = client.accounts(Kind::Items, variants.iter().map(|it| it.id.as_str())).await?;
-        variants.retain(|variant| !own_items.contains_key(&variant.id));
-        let items = client.accounts(Kind::Items, variants.iter().flat_map(Variant::candidate_ids)).await?;
-        let links = variants.iter().filter_map(|variant| {
-            Some((variant.id.clone(), variant.linked_item(|id| items.contains_key(id))?.to_owned()))
-        });
-        anyhow::Ok(Vec::from_iter(links))
-    };
-    let variants = table.variants_with_labels().map(|variant| Ok(variant?));
-    let links = stream::iter(batches(variants)).map(link).buffered(BATCHES_IN_FLIGHT);
-    Ok(links.try_concat().await?.into_iter().collect())
+/// Finds the items that Shopify's inventory means where its options are linked to metafields.
+pub async fn link_labels(table: &mut Table<'_>, client: &Client) -> anyhow::Result<()> {
+    if let Some(mut labels) = table.labels()? {
+        client.each_account(Kind::Items, |item| labels.add_item(&item.id)).await?;
+        table.link(&labels)?;
+    }
+    Ok(())
 }
 
 /// Groups the elements into batches that fit into one request.

@@ -1,18 +1,22 @@
 //! Reports a product that a person has marked as out of stock in WooCommerce, while kassa goes on selling it.
 //!
 //! Where WooCommerce keeps count, it sets that mark by itself, from a number that has not seen kassa's deliveries. So the mark
-//! states a fact only for a product whose units WooCommerce does not count.
+//! states a fact only for a product whose units WooCommerce does not count. Only the column `Stock` tells these cases apart.
 
 use super::Case;
 use super::change::Writes;
 use crate::advice::BY_ADJUSTMENT;
 use crate::report::{Message, Severity, counted, quote};
-use crate::row::Row;
+use crate::row::{Row, StockStatus};
+
+const EXPORT_STOCK: &str = "export the column \"Stock\", which shows whether a person has set that mark, or WooCommerce from \
+                            its own number. --stock-status=false turns this check off";
 
 impl Case<'_> {
     /// Judges the item as it will be after the `writes`. The text names the item, so that each gets a line of its own.
     pub(super) fn report_out_of_stock(&self, rows: &[&Row], writes: &Writes) -> Option<Message> {
-        let row = rows.iter().find(|row| row.is_marked_out_of_stock)?;
+        let marks = [StockStatus::MarkedOutOfStock, StockStatus::OutOfStockForUnknownReason];
+        let row = rows.iter().find(|row| marks.contains(&row.stock_status))?;
         let item = self.account.filter(|_| self.will_be_on_sale(writes))?;
         let gain: i128 = writes.steps.iter().map(|step| step.gain).sum();
         let available =
@@ -20,9 +24,15 @@ impl Case<'_> {
         // The cluster refuses a count below these units.
         let has_promised_units = item.all_locations().any(|(_, units)| units.held + units.committed > 0);
         let promised = if has_promised_units { " plus its held and committed units" } else { "" };
+        let advice = if row.stock_status == StockStatus::MarkedOutOfStock {
+            format!(
+                "count it as 0{promised} {BY_ADJUSTMENT}, or else unpublish the product, or mark it as in stock"
+            )
+        } else {
+            EXPORT_STOCK.to_owned()
+        };
         let text = format!(
-            "{} is marked as out of stock in the file, but is on sale with {}; count it as 0{promised} {BY_ADJUSTMENT}, \
-             or else unpublish the product, or mark it as in stock",
+            "{} is marked as out of stock in the file, but is on sale with {}; {advice}",
             quote(self.id),
             counted(available, "available unit")
         );

@@ -53,13 +53,17 @@ impl Case<'_> {
         let own_count = self.own_stock_adjustment(&id)?;
         // The period is read last, and the write carries its version. That leaves the least time for a sale in between.
         let period = self.facts.period(&row.location, time)?;
-        let units = Units { version: period.version.unwrap_or(units.version), ..units };
         let progress = self.progress(row, period);
         let on_hand_then = period.on_hand_at_start.unwrap_or(units.on_hand.into());
         // What is still to be added, or to be taken if this is negative.
         let difference = i128::from(count) - on_hand_then - progress.applied;
         let would_lower = difference < 0;
         let other_counts = OtherCounts::must_not_gain_if(would_lower);
+        // Units that have become available since the item was looked up must not be reported as a shortfall.
+        let may_be_outdated =
+            -difference > i128::from(units.available) && period.version_of_freed_units > Some(units.version);
+        let newest = if may_be_outdated { self.facts.newer_units(&row.location)? } else { units };
+        let units = Units { version: period.version.unwrap_or(units.version), ..newest };
 
         if progress.steps > 0 {
             writes.counted_before.push(id);

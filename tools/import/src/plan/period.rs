@@ -16,6 +16,8 @@ pub struct Period {
     pub version: Option<u64>,
     /// The units on hand at the period's start. A location that was created later had 0. `None` if the statement is empty.
     pub on_hand_at_start: Option<i128>,
+    /// The version after the newest entry that may have made units available, as the release of a hold does.
+    pub version_of_freed_units: Option<u64>,
     /// The entries that correct the units, by their versions.
     corrections: BTreeMap<u64, StockEntry>,
     /// The entries up to this version were read for an earlier plan.
@@ -36,6 +38,9 @@ impl Period {
         }
         let needs_more = is_unread(entry.version.saturating_sub(1));
         self.version = self.version.max(Some(entry.version));
+        if entry.may_free_units() {
+            self.version_of_freed_units = self.version_of_freed_units.max(Some(entry.version));
+        }
         if entry.time < start {
             self.on_hand_at_start = Some(entry.balance.into());
             return false;

@@ -15,7 +15,6 @@ use kassa_contract::money::Money;
 
 const KEEP_OR_FILE: &str = ". With --for-sale keep, a product that is published again stays off sale with exit code 0. \
                             --for-sale file ends all recalls of the file's items";
-const NO_STATUS: &str = "stays off sale, since the file lacks its status, or that of its product";
 
 impl Case<'_> {
     pub(super) fn plan_settings(&self, rows: &[&Row], writes: &mut Writes) -> Decided<()> {
@@ -23,7 +22,7 @@ impl Case<'_> {
             self.plan_price(row, price, writes);
         }
         if let Some((row, name)) = rows.iter().find_map(|row| Some((row, row.name.as_ref()?))) {
-            self.plan_name(row, name, writes);
+            self.plan_name(row, name, writes)?;
         }
         // An edit must not undo a change that comes after this plan, nor a named price a change of the others, which it replaces
         // too. `for_sale` has no third value, so a recall need not wait for a pause in the sales.
@@ -37,8 +36,8 @@ impl Case<'_> {
         }
         if let Some((row, for_sale)) = rows.iter().find_map(|row| Some((row, row.for_sale.as_ref()?))) {
             self.plan_for_sale(row, for_sale, writes)?;
-        } else if rows[0].lacks_status && !self.will_be_on_sale(writes) {
-            writes.say(Severity::Note, rows[0], NO_STATUS);
+        } else {
+            self.plan_without_status(rows[0], writes);
         }
         Ok(())
     }
@@ -76,19 +75,23 @@ impl Case<'_> {
         }
     }
 
-    fn plan_name(&self, row: &Row, name: &Wanted<String>, writes: &mut Writes) {
+    fn plan_name(&self, row: &Row, name: &Wanted<String>, writes: &mut Writes) -> Decided<()> {
         let current = self.account.and_then(|item| item.name.as_deref());
         let is_current =
             |name: &String| current == Some(name) || one_line(name) == one_line(current.unwrap_or_default());
         if is_current(&name.value) {
-            return;
+            return Ok(());
         }
+        let swap = self.report_swapped_name(row, name)?;
+        let is_swapped = swap.is_some();
+        writes.messages.extend(swap);
         let fills_gap = current.is_none() && (name.origin == Origin::Offered || self.account.is_none());
         if self.run.level < Level::CORRECTIONS {
             writes.say(Severity::Note, row, "gets no name, which needs cluster level 4; run `kassa upgrade`");
         } else if fills_gap || self.replaces(row, Field::Name, name, is_current, writes) {
             writes.replace(row, Field::Name, current).name = Some(name.value.clone());
-        } else if let (Origin::Offered, Some(column)) = (&name.origin, &self.header().name) {
+        } else if let (Origin::Offered, Some(column), false) = (&name.origin, &self.header().name, is_swapped)
+        {
             let text = format!(
                 "keeps its other name. --column name={} replaces all names with the file's, and makes a row with an \
                  unusable name wrong",
@@ -96,6 +99,7 @@ impl Case<'_> {
             );
             writes.say(Severity::Note, row, text);
         }
+        Ok(())
     }
 
     fn plan_for_sale(&self, row: &Row, wanted: &Wanted<bool>, writes: &mut Writes) -> Decided<()> {

@@ -1,37 +1,52 @@
-//! The items that are on sale, and that an export of all products does not name.
+//! The items that an export of all products does not name.
 //!
-//! Such an item gets no further price, and stays on sale when its product is archived. The file does not say why the item is
+//! Such an item that is on sale gets no further price, and stays on sale when its product is archived. The file does not say why the item is
 //! missing: the product may be gone, may have a new id, or may be in another file. So the item is reported, and stays as it is.
+//!
+//! An item that is off sale matters only if it has units, which may belong to a product that has returned with a new id.
 
 use crate::account::Account;
-use crate::advice::BY_HAND;
+use crate::advice::{BY_HAND, MOVE_UNITS};
 use crate::read::Table;
-use crate::report::{counted, list, quote, rows_in_short};
+use crate::report::{ITEMS_NAMED_MAX, list_first, quote, rows_in_short};
 use std::collections::BTreeSet;
 
 #[derive(Default)]
 pub struct Unlisted {
-    /// A line for each item. The cluster lists its items in no order, so the lines are sorted.
+    /// A line for each item that is on sale. The cluster lists its items in no order, so the lines are sorted.
     lines: BTreeSet<String>,
+    /// The first of the items that are off sale and have available units, each with these units.
+    first_idle: BTreeSet<String>,
+    idle: u64,
 }
 
 impl Unlisted {
     /// Takes each item of the cluster.
     pub fn check(&mut self, item: &Account, table: &Table) {
-        if item.for_sale == Some(false) || !table.lacks(&item.id) {
+        if !table.lacks(&item.id) {
             return;
         }
-        let available = counted(item.available_anywhere(), "available unit");
-        let stocked =
-            item.all_locations().filter(|(_, units)| units.available > 0 && !item.locations.is_empty());
-        let places = stocked.map(|(location, units)| match location {
-            Some(location) => format!("{} at {}", units.available, quote(location)),
-            None => format!("{} without a location", units.available),
-        });
-        let places = list(places, usize::MAX);
-        let places = if places.is_empty() { places } else { format!(" ({places})") };
-        self.lines
-            .insert(format!("no row names {}, which is on sale with {available}{places}", quote(&item.id)));
+        let (sku, units) = (quote(&item.id), item.describe_available());
+        if item.for_sale != Some(false) {
+            self.lines.insert(format!("no row names {sku}, which is on sale with {units}"));
+        } else if item.available_anywhere() > 0 {
+            self.idle += 1;
+            self.first_idle.insert(format!("{sku} with {units}"));
+            if self.first_idle.len() > ITEMS_NAMED_MAX {
+                self.first_idle.pop_last();
+            }
+        }
+    }
+
+    /// Follows the note on items without units, whose units may be those of an item that is off sale.
+    pub fn note_idle_units(&self) -> Option<String> {
+        (self.idle > 0).then(|| {
+            format!(
+                "off sale, and without a row: {}. Only if an item without units is the same product as one of these, and \
+                 that was not recalled, enter no delivery, but {MOVE_UNITS}",
+                list_first(self.first_idle.iter().cloned(), self.idle)
+            )
+        })
     }
 
     pub const fn lines(&self) -> &BTreeSet<String> {
@@ -55,10 +70,9 @@ impl Unlisted {
         };
         let advice = format!(
             "an item that no row names stays on sale at its old price. If the export came in several files, join them under \
-             one header. If the product is gone or has a new id, take the item off sale {BY_HAND}. For a new id, also give the \
-             new item the old one's locations, and move the available units by two adjustments with \"delta\" at each \
-             location.{unless_counted} --partial says that the file has only a part of what the shop sells, and turns this \
-             check off"
+             one header. If the product is gone or has a new id, take the item off sale {BY_HAND}. For a new id, also \
+             {MOVE_UNITS}.{unless_counted} --partial says that the file has only a part of what the shop sells, and turns \
+             this check off"
         );
         unreadable.into_iter().chain([advice]).collect()
     }

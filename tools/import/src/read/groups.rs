@@ -64,6 +64,7 @@ impl Group {
     pub fn settle(mut self, ids: IdReader) -> Self {
         if self.rows.len() > 1 {
             self.drop_needless_unsold_rows();
+            self.skip_repeated_drafts(ids);
             self.check_repeats(ids);
             self.check_agreement();
         }
@@ -99,8 +100,20 @@ impl Group {
         self.messages.extend(dropped.into_iter().map(|row| Message::new(Severity::Note, row, text)));
     }
 
+    /// If none of the products with one id is published, it does not matter which of them is the item.
+    fn skip_repeated_drafts(&mut self, ids: IdReader) {
+        let are_drafts = ids.header.is_of_products() && self.rows.iter().all(|row| row.is_unsold);
+        if !are_drafts || repeats(&self.rows).is_empty() {
+            return;
+        }
+        let text = "skipped, since several products have its id, and none is published; an existing item is taken off sale";
+        self.messages = self.rows.iter().map(|row| Message::new(Severity::Note, row.number, text)).collect();
+        let Row { number, id, other_ids, .. } = self.rows.swap_remove(0);
+        self.rows = vec![Row { other_ids, ..Row::unsold(number, id) }];
+    }
+
     fn check_repeats(&mut self, ids: IdReader) {
-        for (row, other) in conflicts(&self.rows, |row| Some(((row.currency, &row.location), row.number))) {
+        for (row, other) in repeats(&self.rows) {
             let message = row.message(Severity::Wrong, ids.advice_on_repeat());
             self.messages.push(message.with(format_args!("is also in row {other};")));
         }
@@ -142,6 +155,11 @@ impl Group {
                 .push(row.message(Severity::Note, "gets no name, since its rows have different ones"));
         }
     }
+}
+
+/// The rows that have the currency and the location of another row, each with that row's number.
+fn repeats(rows: &[Row]) -> Vec<(&Row, u64)> {
+    conflicts(rows, |row| Some(((row.currency, &row.location), row.number)))
 }
 
 /// The rows that give different values for one key, each with the number of a row that it contradicts. Nothing tells which of

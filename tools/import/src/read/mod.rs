@@ -40,7 +40,7 @@ mod values;
 pub use header::Header;
 pub use inventory::Inventory;
 pub use layout::Format;
-pub use linked::Variant;
+pub use linked::Labels;
 pub use source::Source;
 
 use crate::options::{Field, Options};
@@ -48,6 +48,7 @@ use crate::report::{FileError, Report, counted, list, quote};
 use crate::row::{Kind, Row};
 use groups::{Group, Waiting};
 use kassa_contract::items::LOCATIONS_MAX;
+use linked::Links;
 use rows::RowReader;
 use std::collections::{BTreeMap, HashSet};
 use survey::{Survey, hash_id};
@@ -74,8 +75,8 @@ pub struct Table<'a> {
     named_ids: Option<Vec<u128>>,
     /// The rows that may be meant for an item, but whose ids cannot be read.
     pub rows_without_id: Vec<u64>,
-    /// For ids of Shopify's inventory that do not exist: the items that they mean.
-    links: BTreeMap<String, String>,
+    /// What the labels in Shopify's inventory mean.
+    links: Links,
 }
 
 impl<'a> Table<'a> {
@@ -85,7 +86,8 @@ impl<'a> Table<'a> {
     /// If the file cannot be read to its end, is not one table with a known header, or does not fit a flag.
     pub fn read(source: Source, options: &'a Options) -> Result<Self, FileError> {
         let survey = Survey::new(&source, Header::find(&source, options)?, options)?;
-        check_flags(&survey).map_err(|why| FileError::in_row(survey.header.row, why))?;
+        let checked = check_flags(&survey).and_then(|()| check_columns(&survey));
+        checked.map_err(|why| FileError::in_row(survey.header.row, why))?;
         let mut report = Report::default();
         let mut locations = BTreeMap::new();
         let mut named_locations =
@@ -126,7 +128,7 @@ impl<'a> Table<'a> {
             wrong_ids,
             named_ids,
             rows_without_id,
-            links: BTreeMap::new(),
+            links: Links::default(),
         })
     }
 
@@ -134,7 +136,7 @@ impl<'a> Table<'a> {
     pub fn rows_by_id(&self) -> impl Iterator<Item = Result<Vec<Row>, FileError>> {
         let rows = groups(&self.source, &self.survey).map(|group| {
             let mut rows = group?.settle(self.survey.ids()).rows;
-            if let Some(item) = rows.first().and_then(|row| self.links.get(&row.id)) {
+            if let Some(item) = rows.first().and_then(|row| self.links.items.get(&row.id)) {
                 rows.iter_mut().for_each(|row| row.id.clone_from(item));
             }
             Ok(rows)
@@ -142,24 +144,31 @@ impl<'a> Table<'a> {
         rows.filter(|rows| !rows.as_ref().is_ok_and(Vec::is_empty))
     }
 
-    /// The variants of Shopify's inventory that may have other ids in the export of products.
-    pub(crate) fn variants_with_labels(&self) -> impl Iterator<Item = Result<Variant, FileError>> {
-        linked::variants(&self.source, &self.survey)
+    /// `None` unless the file is Shopify's inventory, and has ids that are made from options.
+    pub(crate) fn labels(&self) -> Result<Option<Labels>, FileError> {
+        Labels::find(&self.source, &self.survey)
     }
 
-    /// From now on, the rows of each of these ids have the id of the item that it means.
-    pub(crate) fn link(&mut self, links: BTreeMap<String, String>) {
-        for (id, item) in &links {
+    /// From now on, the rows of a variant with labels have the id of the item that it means. `labels` has seen all items.
+    pub(crate) fn link(&mut self, labels: &Labels) -> Result<(), FileError> {
+        let links = labels.links(&self.source, &self.survey)?;
+        for (id, item) in &links.items {
             if self.has_wrong_row(id) {
                 self.wrong_ids.insert(hash_id(item));
             }
         }
         self.links = links;
+        Ok(())
+    }
+
+    /// The items that an id of Shopify's inventory could mean, if there is any doubt.
+    pub(crate) fn doubtful_items(&self, id: &str) -> Option<&[String]> {
+        self.links.doubts.get(id).map(Vec::as_slice)
     }
 
     pub(crate) fn describe_links(&self) -> Option<String> {
-        let (id, item) = self.links.first_key_value()?;
-        let variants = counted(self.links.len() as u64, "variant");
+        let (id, item) = self.links.items.first_key_value()?;
+        let variants = counted(self.links.items.len() as u64, "variant");
         let [id, item] = [id, item].map(|it| quote(it));
         Some(format!(
             "the options of {variants} are linked to metafields, so that {id} means the item {item}"
@@ -174,6 +183,10 @@ impl<'a> Table<'a> {
     /// Whether the file is a whole catalogue, and no row names this id.
     pub(crate) fn lacks(&self, id: &str) -> bool {
         self.named_ids.as_ref().is_some_and(|ids| ids.binary_search(&hash_id(id)).is_err())
+    }
+
+    pub(crate) fn status_columns(&self) -> String {
+        self.survey.shop.status_columns(self.header().format)
     }
 
     pub(crate) fn has_counts(&self) -> bool {
@@ -252,6 +265,28 @@ fn groups<'a>(source: &'a Source, file: &'a Survey) -> impl Iterator<Item = Resu
         let complete = records.find_map(|record| record.map(|it| waiting.add(reader.read(&it))).transpose());
         complete.or_else(|| waiting.pop().map(Ok))
     })
+}
+
+/// Refuses an export of products that lacks a column on which all its rows depend.
+fn check_columns(Survey { header, options, shop, .. }: &Survey) -> Result<(), String> {
+    let lacks_statuses = header.is_of_products() && shop.statuses.is_empty() && header.for_sale.is_none();
+    let reads_sales =
+        header.format == Format::WooCommerce && header.amount.is_some() && options.sale_prices == Some(true);
+    if lacks_statuses && !options.partial {
+        Err(format!(
+            "there is no column {}, so a product that is no longer published would stay on sale; export or add that column. \
+             For a list that is only to change existing items, give --partial",
+            shop.status_columns(header.format)
+        ))
+    } else if reads_sales && header.column(&[sale::PRICE]).is_none() {
+        Err(format!(
+            "there is no column {}, so each running sale would end; export or add that column, and the dates of sales. \
+             --sale-prices=false takes the regular prices",
+            quote(sale::PRICE)
+        ))
+    } else {
+        Ok(())
+    }
 }
 
 /// Refuses a flag that would do nothing with this file.

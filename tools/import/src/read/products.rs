@@ -9,7 +9,7 @@ use super::layout::Format;
 use super::records::Record;
 use super::shop::ShopColumns;
 use crate::report::{Message, Severity};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use xxhash_rust::xxh3::xxh3_64;
 
 #[derive(Default)]
@@ -32,6 +32,8 @@ pub struct Products {
     /// The values of a variation's attributes in WooCommerce.
     pub attributes: Vec<Column>,
     by_name: HashMap<u64, Product>,
+    /// The names by which WooCommerce's variations refer to their parents.
+    parents: HashSet<u64>,
     /// Whether a product's row may be missing from `by_name`, because its name has moved into another column.
     may_lack_products: bool,
 }
@@ -53,6 +55,7 @@ impl Products {
             attributes: header.columns.iter().filter(is_attribute).cloned().collect(),
             reference,
             by_name: HashMap::new(),
+            parents: HashSet::new(),
             may_lack_products: false,
         }
     }
@@ -70,11 +73,13 @@ impl Products {
             Some(handle) if self.names.iter().any(|(it, _)| it == handle) => {
                 is_published.is_some() || !title.is_empty()
             }
-            Some(_parent) => false,
+            Some(parent) => {
+                self.parents.insert(xxh3_64(parent.text(record).as_bytes()));
+                false
+            }
             None => shop.is_parent(record) || shop.product_type.is_none() || is_published == Some(false),
         };
-        for (column, prefix) in self.names.iter().filter(|(it, _)| is_product && it.is_filled(record)) {
-            let name = xxh3_64(format!("{prefix}{}", column.text(record)).as_bytes());
+        for name in hash_names(&self.names, record).filter(|_| is_product) {
             let is_tracked = shop.is_tracked(record) == Some(true);
             let first = || Product { title: title.into(), is_published, is_tracked, is_damaged };
             let product = self.by_name.entry(name).or_insert_with(first);
@@ -82,6 +87,15 @@ impl Products {
                 product.is_published = is_published;
             }
         }
+    }
+
+    /// Whether a variation of WooCommerce names the record as its parent. That shows a parent in a file without types too.
+    pub fn has_variations(&self, record: &Record) -> bool {
+        hash_names(&self.names, record).any(|name| self.parents.contains(&name))
+    }
+
+    pub const fn has_reference_column(&self) -> bool {
+        self.reference.is_some()
     }
 
     /// Whether the record names a product to which it belongs.
@@ -100,4 +114,10 @@ impl Products {
         }
         Ok(product)
     }
+}
+
+/// The hashes of the names by which variants may refer to the record.
+fn hash_names(names: &[(Column, &'static str)], record: &Record) -> impl Iterator<Item = u64> {
+    let filled = names.iter().filter(|(column, _)| column.is_filled(record));
+    filled.map(|(column, prefix)| xxh3_64(format!("{prefix}{}", column.text(record)).as_bytes()))
 }

@@ -13,7 +13,7 @@ use super::{name, other_ids};
 use crate::currency;
 use crate::options::ForSale;
 use crate::report::{Message, Severity};
-use crate::row::{Kind, Origin, Row, Wanted};
+use crate::row::{Kind, Origin, Row, StatusGap, Wanted};
 use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
 use std::cell::OnceCell;
@@ -77,17 +77,33 @@ impl<'a> RowReader<'a> {
 
     /// Whether the file says that the record's product is published, or that it is not. `own` is what the record's cells say.
     fn status(&self, record: &Record, own: Option<bool>, product: Option<&Product>) -> Option<bool> {
-        let Survey { header, shop, products, .. } = self.file;
         let of_product = product.and_then(|product| product.is_published);
-        let is_variation = header.format == Format::WooCommerce
-            && (shop.is_variation(record) || products.has_reference(record));
         if own == Some(false) || of_product == Some(false) {
             Some(false)
-        } else if is_variation {
+        } else if self.is_variation(record) {
             // A variation of WooCommerce has a status of its own, which says nothing about its parent's.
             own.and(of_product)
         } else {
             own.or(of_product)
+        }
+    }
+
+    /// Whether the record is a variation of WooCommerce.
+    fn is_variation(&self, record: &Record) -> bool {
+        let Survey { header, shop, products, .. } = self.file;
+        header.format == Format::WooCommerce && (shop.is_variation(record) || products.has_reference(record))
+    }
+
+    /// Why the record has no status. `None` if the file is not one that states statuses.
+    fn status_gap(&self, record: &Record) -> Option<StatusGap> {
+        let Survey { header, shop, products, .. } = self.file;
+        let needs_product = header.format == Format::Shopify || self.is_variation(record);
+        if shop.statuses.is_empty() {
+            header.is_of_products().then_some(StatusGap::NoStatusColumn)
+        } else if needs_product && !products.has_reference_column() {
+            Some(StatusGap::NoProductColumn)
+        } else {
+            Some(StatusGap::NoCell)
         }
     }
 
@@ -135,9 +151,8 @@ impl<'a> RowReader<'a> {
         let Some(id) = self.file.ids().read(record).ok().filter(|_| !leaves_item_alone) else {
             return Vec::new();
         };
-        let for_sale = Some(Wanted::stated(false));
-        let row =
-            Row { number: record.row, id, for_sale, is_unsold: true, is_optional: true, ..Row::default() };
+        let is_parent = self.file.shop.is_parent(record) || self.file.products.has_variations(record);
+        let row = Row { is_parent, ..Row::unsold(record.row, id) };
         vec![Row { other_ids: other_ids::read(self.file, record, &row), ..row }]
     }
 
@@ -156,23 +171,18 @@ impl<'a> RowReader<'a> {
         let location = self.scope.location(record)?;
         let amount = or_report(self.read_amount(record, currency, messages), messages);
         let count = or_report(StockReader { file, values, record, notes: messages }.read(), messages);
-        let is_uncounted = file.shop.is_tracked(record) == Some(false);
-        let is_out_of_stock = file.shop.is_out_of_stock(record);
+        let is_parent_tracked = self.is_variation(record) && product.is_some_and(|parent| parent.is_tracked);
         let mut row = Row {
             number: record.row,
             amount,
             currency,
             location,
-            is_untracked: is_uncounted && !is_out_of_stock,
-            is_marked_out_of_stock: is_uncounted
-                && is_out_of_stock
-                && product.is_none_or(|parent| !parent.is_tracked)
-                && file.options.stock_status != Some(false),
+            stock_status: file.shop.stock_status(record, is_parent_tracked),
             name: or_report(name::read(file, record, product), messages),
             for_sale: or_report(self.read_for_sale(record, is_sold), messages),
             is_unsold: is_sold == Some(false),
             is_published: is_sold == Some(true) && filled(&file.header.for_sale, record).is_none(),
-            lacks_status: is_sold.is_none() && file.shop.has_status(),
+            status_gap: self.status_gap(record).filter(|_| is_sold.is_none()),
             ..Row::default()
         };
         if let Some(count) = count {

@@ -2,48 +2,52 @@
 
 use super::column::{Column, filled};
 use super::header::Header;
+use super::layout::Format;
 use super::records::Record;
 use super::values::ValueReader;
 use crate::options::Options;
 use crate::report::{Message, quote};
 use crate::row::Kind;
 use jiff::civil::{Date, DateTime, Time};
-use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
+use kassa_client::zone::{self, UnclearZone};
 use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
+use std::cmp::Ordering;
+
+pub const PRICE: &str = "Sale price";
+const DATES: [&str; 2] = ["Date sale price starts", "Date sale price ends"];
 
 pub struct SaleColumns {
     pub price: Column,
     starts: Option<Column>,
     ends: Option<Column>,
+    /// The columns of dates that an export of WooCommerce lacks. In any other file, a sale needs no dates.
+    missing_dates: Vec<&'static str>,
     /// The time when the import began, in this machine's zone. WooCommerce writes the times of its own zone, without naming it.
-    now: ZonedDateTime,
-    /// The value of `TZ`, if that is no time zone.
-    unknown_zone: Option<String>,
+    now: Result<ZonedDateTime, UnclearZone>,
 }
 
 impl SaleColumns {
     pub fn find(header: &Header) -> Option<Self> {
-        let price = header.column(&["Sale price"]).filter(|column| !header.reads(column))?;
-        let zone = TimeZone::try_system();
+        let price = header.column(&[PRICE]).filter(|column| !header.reads(column))?;
+        let [starts, ends] = DATES.map(|name| header.column(&[name]));
+        let is_missing =
+            |name: &&str| header.format == Format::WooCommerce && header.column(&[name]).is_none();
         (header.kind == Kind::Items && header.amount.is_some()).then(|| Self {
             price,
-            starts: header.column(&["Date sale price starts"]),
-            ends: header.column(&["Date sale price ends"]),
-            unknown_zone: std::env::var("TZ").ok().filter(|_| zone.is_err()),
-            now: Timestamp::now().to_zoned_datetime(zone.unwrap_or(TimeZone::UTC)),
+            starts,
+            ends,
+            missing_dates: DATES.into_iter().filter(is_missing).collect(),
+            now: zone::local().map(|zone| Timestamp::now().to_zoned_datetime(zone)),
         })
     }
 
     /// Names the time zone, if dates are read.
     pub fn describe(&self, options: &Options) -> Option<String> {
-        let has_dates = self.starts.is_some() || self.ends.is_some();
-        if !has_dates || options.sale_prices == Some(false) || self.unknown_zone.is_some() {
-            return None;
-        }
-        let offset = || format!("UTC{}", self.now.strftime("%:z"));
-        let zone = self.now.time_zone().iana_name().map_or_else(offset, str::to_owned);
+        let reads_dates =
+            (self.starts.is_some() || self.ends.is_some()) && options.sale_prices != Some(false);
+        let zone = zone::name(self.now.as_ref().ok().filter(|_| reads_dates)?);
         Some(format!(
             "the dates of sales are read in the time zone {zone}; if the shop has another, set TZ to its name"
         ))
@@ -61,23 +65,13 @@ impl SaleColumns {
         if flag == Some(false) || !self.price.is_filled(record) {
             return Ok(regular);
         }
-        if let Some((zone, date)) =
-            self.unknown_zone.as_ref().zip(filled(&self.starts, record).or(filled(&self.ends, record)))
-        {
-            let why = format!(
-                "needs a time zone, but TZ is {}, which is none; set TZ to the name of the shop's zone",
-                quote(zone)
-            );
-            return Err(date.wrong(record, why));
-        }
-        let now = self.now.datetime();
-        let time = |column, default| {
-            filled(column, record).map(|it| read_time(record, it, default, now)).transpose()
+        let compare = |column, default| {
+            filled(column, record).map(|it| self.compare_with_now(record, it, default)).transpose()
         };
-        let starts = time(&self.starts, Time::MIN);
-        let ends = time(&self.ends, Time::MAX);
-        let is_over_or_to_come = starts.as_ref().is_ok_and(|it| it.is_some_and(|it| now < it))
-            || ends.as_ref().is_ok_and(|it| it.is_some_and(|it| it < now));
+        let starts = compare(&self.starts, Time::MIN);
+        let ends = compare(&self.ends, Time::MAX);
+        let is_over_or_to_come =
+            matches!(starts, Ok(Some(Ordering::Greater))) || matches!(ends, Ok(Some(Ordering::Less)));
         if is_over_or_to_come {
             return Ok(regular);
         }
@@ -85,9 +79,27 @@ impl SaleColumns {
             return Ok(regular);
         };
         starts.and(ends)?;
+        if !self.missing_dates.is_empty() {
+            let names = Vec::from_iter(self.missing_dates.iter().map(|name| quote(name))).join(" and ");
+            let why = format!(
+                "may be the price of a sale that is over or still to come, since the file lacks {names}; export or add both \
+                 columns of dates, whose cells may be empty. --sale-prices=false takes the regular price"
+            );
+            return Err(self.price.wrong(record, why));
+        }
         let why = "is the price of a sale that runs now; give --sale-prices to import that price, which stays after the \
                    sale's end, or --sale-prices=false for the regular price";
         flag.map(|_| reduced).ok_or_else(|| self.price.wrong(record, why))
+    }
+
+    /// Whether the time in the cell is before the present time, or after it. A date alone has the `default` time of day.
+    fn compare_with_now(&self, record: &Record, column: &Column, default: Time) -> Result<Ordering, Message> {
+        let needs_zone = |why| {
+            let advice = "set TZ to the name of the shop's zone, which has the form Area/City";
+            column.wrong(record, format!("needs a time zone, but {why}; {advice}"))
+        };
+        let now = self.now.as_ref().map_err(needs_zone)?.datetime();
+        Ok(read_time(record, column, default, now)?.cmp(&now))
     }
 }
 

@@ -7,7 +7,8 @@ use super::header::Header;
 use super::layout::Format::{self, Shopify, WooCommerce};
 use super::records::Record;
 use crate::options::Options;
-use crate::report::{Message, Severity};
+use crate::report::{Message, Severity, quote};
+use crate::row::StockStatus;
 
 const BACKORDERS: &str = "sales beyond the stock are allowed, but kassa stops selling when no unit is left";
 const GIFT_CARD: &str = "a gift card is imported as an item whose sale fills no wallet";
@@ -24,6 +25,8 @@ pub struct ShopColumns {
     tracking: Option<Column>,
     /// WooCommerce's stock status, whether counts are read or not.
     stock_status: Option<Column>,
+    /// `false` with `--stock-status=false`.
+    heeds_stock_status: bool,
     /// WooCommerce's stock status. An export without quantities counts nothing, so its status is not read.
     pub in_stock: Option<Column>,
     /// The columns of features that kassa lacks, each with its note.
@@ -38,8 +41,8 @@ impl ShopColumns {
         };
         let only_published = options.published_only;
         let status_flag = options.stock_status == Some(true);
-        let of_stock =
-            |format, names| find(format, status_flag, names).filter(|_| options.stock_status != Some(false));
+        let heeds_stock_status = options.stock_status != Some(false);
+        let of_stock = |format, names| find(format, status_flag, names).filter(|_| heeds_stock_status);
         let statuses = [
             find(Shopify, only_published, &["Status"]),
             find(Shopify, only_published, &["Published", "Published on online store"]),
@@ -62,6 +65,7 @@ impl ShopColumns {
             tracker: of_stock(Shopify, &trackers),
             tracking: find(Shopify, false, &trackers).or_else(|| find(WooCommerce, false, &["Stock"])),
             stock_status: find(WooCommerce, false, &["In stock?"]),
+            heeds_stock_status,
             in_stock: of_stock(WooCommerce, &["In stock?"])
                 .filter(|_| header.stock.is_some() || header.format != WooCommerce),
             unused: unused.into_iter().chain(markets).filter_map(|(it, note)| Some((it?, note))).collect(),
@@ -71,6 +75,15 @@ impl ShopColumns {
     /// Whether the file says which products are published.
     pub fn has_status(&self) -> bool {
         !self.statuses.is_empty() || self.product_type.is_some()
+    }
+
+    /// Names the columns of statuses for a message: those that the file has, or else those that its shop can export.
+    pub fn status_columns(&self, format: Format) -> String {
+        match (&self.statuses[..], format) {
+            ([], WooCommerce) => r#""Published""#.to_owned(),
+            ([], _) => r#""Status" or "Published""#.to_owned(),
+            (columns, _) => Vec::from_iter(columns.iter().map(|it| quote(&it.name))).join(" or "),
+        }
     }
 
     /// What the record's own cells say. One cell can say that a product is not published, but all must say that it is. So the
@@ -111,8 +124,17 @@ impl ShopColumns {
         self.tracking.as_ref().map(|column| column.is_filled(record))
     }
 
-    pub fn is_out_of_stock(&self, record: &Record) -> bool {
-        self.stock_status.as_ref().is_some_and(|column| column.boolean(record) == Some(false))
+    /// WooCommerce sets its mark by itself if it keeps count of the product's units, or of its parent's.
+    pub fn stock_status(&self, record: &Record, is_parent_tracked: bool) -> StockStatus {
+        let is_in_stock = self.stock_status.as_ref().and_then(|column| column.boolean(record));
+        match (self.is_tracked(record), is_in_stock) {
+            _ if is_parent_tracked => StockStatus::Unremarkable,
+            (None, Some(false)) if self.heeds_stock_status => StockStatus::OutOfStockForUnknownReason,
+            (Some(false), Some(false)) if self.heeds_stock_status => StockStatus::MarkedOutOfStock,
+            (Some(false), Some(true)) if self.heeds_stock_status => StockStatus::MarkedInStock,
+            (Some(false), Some(true) | None) => StockStatus::Untracked,
+            _ => StockStatus::Unremarkable,
+        }
     }
 
     /// The notes about features that the record uses, and kassa lacks.

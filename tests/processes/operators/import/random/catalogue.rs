@@ -1,69 +1,53 @@
-//! The products of a random shop at Shopify or WooCommerce, what its staff do to them, and what its export then says.
+//! The products of a random shop at Shopify or WooCommerce, and what its staff do to them.
 
 use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::seq::{IndexedMutRandom, IndexedRandom};
-use std::collections::BTreeMap;
+use rand::seq::{IndexedMutRandom, IndexedRandom, SliceRandom};
 
 const OPTIONS: [&str; 5] = ["Red", "Blue", "Light green", "XL", "3.5"];
 /// So few SKUs are drawn from that an old one often comes back, also for another product.
 const SKUS: u32 = 60;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Platform {
-    Shopify,
-    WooCommerce,
-}
-
-struct Product {
-    number: u32,
-    handle: String,
-    is_published: bool,
+pub struct Product {
+    pub number: u32,
+    pub title: String,
+    pub handle: String,
+    pub is_published: bool,
     /// The images beyond the first, for each of which Shopify writes a row.
-    further_images: usize,
+    pub further_images: usize,
     /// A product without options has one variant.
-    variants: Vec<Variant>,
+    pub variants: Vec<Variant>,
 }
 
-struct Variant {
-    number: u32,
-    sku: Option<String>,
-    option: Option<&'static str>,
-    price: u32,
-    /// WooCommerce can turn one variation off.
-    is_enabled: bool,
+/// The fields after `price` are only WooCommerce's.
+pub struct Variant {
+    pub number: u32,
+    pub sku: Option<String>,
+    pub option: Option<&'static str>,
+    pub price: u32,
+    pub sale: Option<Sale>,
+    /// One variation can be turned off.
+    pub is_enabled: bool,
+    pub is_tracked: bool,
+    pub is_in_stock: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Sale {
+    Over,
+    Running,
+    ToCome,
 }
 
 pub struct Catalogue {
-    platform: Platform,
-    products: Vec<Product>,
+    pub products: Vec<Product>,
     last_number: u32,
     random: StdRng,
 }
 
-/// A file, and what it states.
-pub struct Export {
-    pub text: String,
-    /// By the ids of the rows.
-    pub statements: BTreeMap<String, Statement>,
-}
-
-#[derive(Debug)]
-pub struct Statement {
-    pub price: Option<u32>,
-    /// `None` if the file does not say.
-    pub is_published: Option<bool>,
-}
-
-/// The columns of one export, and its rows so far.
-struct Sheet {
-    columns: Vec<&'static str>,
-    export: Export,
-}
-
 impl Catalogue {
-    pub fn new(platform: Platform, random: StdRng) -> Self {
-        let mut catalogue = Self { platform, products: Vec::new(), last_number: 0, random };
+    pub fn new(random: StdRng) -> Self {
+        let mut catalogue = Self { products: Vec::new(), last_number: 0, random };
         (0..6).for_each(|_| catalogue.add_product());
         catalogue
     }
@@ -74,7 +58,15 @@ impl Catalogue {
         let is_published = self.random.random_bool(0.6);
         let further_images = self.random.random_range(0..3);
         let handle = format!("product-{number}");
-        self.products.push(Product { number, handle, is_published, further_images, variants: Vec::new() });
+        let title = format!("Product {number}");
+        self.products.push(Product {
+            number,
+            title,
+            handle,
+            is_published,
+            further_images,
+            variants: Vec::new(),
+        });
         for option in options {
             let variant = self.new_variant(*option);
             self.products.last_mut().unwrap().variants.push(variant);
@@ -87,8 +79,17 @@ impl Catalogue {
     }
 
     fn new_variant(&mut self, option: Option<&'static str>) -> Variant {
-        let price = self.random.random_range(1..100);
-        Variant { number: self.new_number(), sku: self.new_sku(), option, price, is_enabled: true }
+        let sale = *[Sale::Over, Sale::Running, Sale::ToCome].choose(&mut self.random).unwrap();
+        Variant {
+            number: self.new_number(),
+            sku: self.new_sku(),
+            option,
+            price: self.random.random_range(2..100),
+            sale: self.random.random_bool(0.1).then_some(sale),
+            is_enabled: true,
+            is_tracked: self.random.random_bool(0.5),
+            is_in_stock: true,
+        }
     }
 
     /// A SKU that no variant has now, or none.
@@ -100,15 +101,39 @@ impl Catalogue {
 
     /// Makes the changes of one day.
     pub fn change(&mut self) {
-        for _ in 0..self.random.random_range(0..3) {
-            match self.random.random_range(0..10) {
+        for _ in 0..self.random.random_range(0..4) {
+            match self.random.random_range(0..12) {
                 0 | 1 => self.add_product(),
                 2 if self.products.len() > 2 => {
                     self.products.swap_remove(self.random.random_range(0..self.products.len()));
                 }
+                3 => self.swap_skus(),
+                4 => self.republish_under_new_ids(),
                 _ => self.change_product(),
             }
         }
+    }
+
+    fn swap_skus(&mut self) {
+        let variants = self.products.iter_mut().flat_map(|product| &mut product.variants);
+        let mut skus = Vec::from_iter(variants.filter_map(|variant| variant.sku.as_mut()));
+        skus.shuffle(&mut self.random);
+        if let [first, second, ..] = &mut skus[..] {
+            std::mem::swap(*first, *second);
+        }
+    }
+
+    fn republish_under_new_ids(&mut self) {
+        let Some(index) = self.products.iter().position(|product| !product.is_published) else { return };
+        for variant in 0..self.products[index].variants.len() {
+            self.products[index].variants[variant].sku = self.new_sku();
+            self.products[index].variants[variant].number = self.new_number();
+        }
+        let number = self.new_number();
+        let product = &mut self.products[index];
+        product.number = number;
+        product.handle = format!("product-{number}");
+        product.is_published = true;
     }
 
     fn change_product(&mut self) {
@@ -119,7 +144,7 @@ impl Catalogue {
         let count = product.variants.len();
         let index = self.random.random_range(0..count);
         let variant = &mut product.variants[index];
-        match self.random.random_range(0..10) {
+        match self.random.random_range(0..13) {
             0 => variant.sku = other.sku,
             1 => product.handle = format!("product-{}", other.number),
             2 if is_option_free && variant.option.is_some() => variant.option = Some(option),
@@ -129,127 +154,10 @@ impl Catalogue {
             }
             4 if count > 1 => _ = product.variants.remove(index),
             5 => product.further_images = self.random.random_range(0..3),
-            6 => product.is_published = !product.is_published,
+            6 | 9 => product.is_published = !product.is_published,
             7 if variant.option.is_some() => variant.is_enabled = !variant.is_enabled,
-            _ => variant.price = other.price,
-        }
-    }
-
-    /// A `complete` export has all columns and cells. Any other may lack columns, statuses, and the rows of products.
-    pub fn export(&mut self, complete: bool) -> Export {
-        let mut columns = match self.platform {
-            Platform::Shopify => {
-                vec![
-                    "Handle",
-                    "Title",
-                    "Published",
-                    "Option1 Value",
-                    "Variant SKU",
-                    "Variant Price",
-                    "Image Src",
-                    "Status",
-                ]
-            }
-            Platform::WooCommerce => {
-                vec!["ID", "Type", "SKU", "Name", "Published", "Regular price", "Parent"]
-            }
-        };
-        let chance_of_loss = |column: &str| match column {
-            "Handle" | "ID" | "Variant Price" | "Regular price" => 0.0,
-            "Variant SKU" | "SKU" | "Option1 Value" => 0.1,
-            _ => 0.4,
-        };
-        columns.retain(|column| complete || !self.random.random_bool(chance_of_loss(column)));
-        let export = Export { text: columns.join(",") + "\n", statements: BTreeMap::new() };
-        let mut sheet = Sheet { columns, export };
-        for product in &self.products {
-            let mut is_kept = || complete || self.random.random_bool(0.85);
-            let (has_own_row, has_status) = (is_kept(), is_kept());
-            let status = (has_own_row && has_status).then_some(product.is_published);
-            match self.platform {
-                Platform::Shopify => sheet.add_shopify_product(product, has_own_row, status),
-                Platform::WooCommerce => sheet.add_woocommerce_product(product, has_own_row, status),
-            }
-        }
-        sheet.export
-    }
-}
-
-impl Sheet {
-    fn has(&self, column: &str) -> bool {
-        self.columns.contains(&column)
-    }
-
-    fn add_row(&mut self, cells: &[(&str, &str)]) {
-        let cell = |column: &&str| cells.iter().find(|(name, _)| name == column).map_or("", |(_, cell)| cell);
-        self.export.text += &(Vec::from_iter(self.columns.iter().map(cell)).join(",") + "\n");
-    }
-
-    fn state(&mut self, id: String, price: Option<u32>, is_published: Option<bool>) {
-        self.export.statements.insert(id, Statement { price, is_published });
-    }
-
-    /// The product's own row is that of its first variant. `status` is what that row says.
-    fn add_shopify_product(&mut self, product: &Product, has_own_row: bool, status: Option<bool>) {
-        let handle = &*product.handle;
-        let is_stated = self.has("Status") || self.has("Published");
-        for (index, variant) in product.variants.iter().enumerate().skip((!has_own_row).into()) {
-            let price = variant.price.to_string();
-            let mut cells = vec![
-                ("Handle", handle),
-                ("Option1 Value", variant.option.unwrap_or("Default Title")),
-                ("Variant SKU", variant.sku.as_deref().unwrap_or_default()),
-                ("Variant Price", &price),
-            ];
-            if index == 0 {
-                cells.push(("Title", "Product"));
-                cells.extend(status.map(|it| ("Status", if it { "active" } else { "draft" })));
-                cells.extend(status.map(|it| ("Published", if it { "true" } else { "false" })));
-            }
-            self.add_row(&cells);
-            let option = variant.option.filter(|_| self.has("Option1 Value"));
-            let made_id = option.map_or(handle.to_owned(), |option| format!("{handle}:{option}"));
-            let id = variant.sku.clone().filter(|_| self.has("Variant SKU")).unwrap_or(made_id);
-            self.state(id, Some(variant.price), status.filter(|_| is_stated));
-        }
-        for _ in 0..product.further_images {
-            self.add_row(&[("Handle", handle), ("Image Src", "image.png")]);
-        }
-    }
-
-    /// A product with options is a parent, whose variations have rows and statuses of their own.
-    fn add_woocommerce_product(&mut self, product: &Product, has_own_row: bool, status: Option<bool>) {
-        let cell = |status: Option<bool>| status.map_or("", |it| if it { "1" } else { "0" });
-        let is_stated = self.has("Published");
-        let is_parent = product.variants[0].option.is_some();
-        let parent = format!("id:{}", product.number);
-        if is_parent && has_own_row {
-            self.add_row(&[
-                ("ID", &product.number.to_string()),
-                ("Type", "variable"),
-                ("Published", cell(status)),
-            ]);
-            self.state(parent.clone(), None, Some(false));
-        }
-        for variant in product.variants.iter().filter(|_| is_parent || has_own_row) {
-            let number = if is_parent { variant.number } else { product.number };
-            let own_status = if is_parent { Some(variant.is_enabled) } else { status };
-            self.add_row(&[
-                ("ID", &number.to_string()),
-                ("Type", if is_parent { "variation" } else { "simple" }),
-                ("SKU", variant.sku.as_deref().unwrap_or_default()),
-                ("Name", "Product"),
-                ("Published", cell(own_status)),
-                ("Regular price", &variant.price.to_string()),
-                ("Parent", if is_parent { &parent } else { "" }),
-            ]);
-            let is_published = match own_status {
-                Some(true) if is_parent && self.has("Parent") => status,
-                Some(true) if is_parent && self.has("Type") => None,
-                _ => own_status,
-            };
-            let id = variant.sku.clone().filter(|_| self.has("SKU")).unwrap_or(format!("id:{number}"));
-            self.state(id, Some(variant.price), is_published.filter(|_| is_stated));
+            10 | 11 => variant.is_in_stock = !variant.is_in_stock,
+            _ => (variant.price, variant.sale) = (other.price, other.sale),
         }
     }
 }

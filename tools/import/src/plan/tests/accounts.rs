@@ -77,6 +77,7 @@ struct Location {
     /// Oldest first.
     entries: Vec<StockEntry>,
     committed: i128,
+    held: i128,
 }
 
 impl Item {
@@ -114,6 +115,14 @@ impl Item {
             "commit" => {
                 place.post(time, EntryKind::Sold, 0);
                 place.committed += number();
+            }
+            "hold" => {
+                place.post(time, EntryKind::Held, 0);
+                place.held += number();
+            }
+            "release" => {
+                place.post(time, EntryKind::Other, 0);
+                place.held -= number();
             }
             "write-off" => place.committed += place.post(time, EntryKind::WrittenOff, -number()).delta,
             "void" => place.committed += place.post(time, EntryKind::Unshipped, number()).delta,
@@ -160,7 +169,9 @@ impl Location {
     }
 
     fn units(&self) -> Value {
-        let (on_hand, committed, version) = (self.on_hand(), self.committed, self.entries.len());
-        json!({"on_hand": on_hand, "available": on_hand - committed, "held": 0, "committed": committed, "version": version})
+        let Self { committed, held, .. } = *self;
+        let (on_hand, version) = (self.on_hand(), self.entries.len());
+        let available = on_hand - committed - held;
+        json!({"on_hand": on_hand, "available": available, "held": held, "committed": committed, "version": version})
     }
 }

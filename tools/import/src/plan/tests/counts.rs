@@ -154,6 +154,21 @@ fn a_shortfall_takes_what_is_available_and_a_repeat_takes_what_has_come_back() {
 }
 
 #[test]
+fn units_that_are_released_between_the_plan_s_reads_are_no_shortfall() {
+    let held = "item A, adjust 10, hold 8, COUNT";
+    let table = [
+        (&*format!("{held}, LOOKUP, release 8"), "A,5,", "add -5 if v4"),
+        (&format!("{held}, LOOKUP, release 1"), "A,5,", "add -3 if v4 + reported: shortfall of 2 units"),
+        (&format!("{held}, own -2, LOOKUP, release 8"), "A,5,", "add -3 as own@#1 if v5 + done"),
+    ];
+    check("", PLAIN, &table);
+    // A further lookup would leave more time for a sale before the write.
+    let lookups =
+        |events: &str| Shop::after(&format!("{held}, {events}")).plan("", "sku,stock\nA,5\n").lookups;
+    assert_eq!(["LOOKUP", "LOOKUP, hold 1, sell 1", "LOOKUP, release 1"].map(lookups), [2, 2, 3]);
+}
+
+#[test]
 fn a_repeat_takes_no_units_that_were_cancelled_as_missing() {
     let advice = r#"cancel only the missing units, without restocking ("restock": false). Then count again, under a new --id"#;
     let sold = "item A, adjust 5, commit 3, COUNT";
@@ -267,7 +282,7 @@ fn a_shop_s_products_whose_units_are_at_named_locations_are_to_be_imported_witho
         ("item A, adjust 3 at Shop", "A,5,3", "wrong: names no location; give --column stock="),
         ("item A, idle 0 at Shop", "A,5,3", "wrong: names no location; give --location with"),
     ];
-    check("", "SKU,Regular price,Stock", &table);
+    check("--partial", "SKU,Regular price,Stock", &table);
 }
 
 #[test]
@@ -276,11 +291,11 @@ fn the_first_advice_fits_the_file() {
     let condition = "--counted-at is right only for a physical count";
     for (flags, file, advice) in [
         (
-            "--location=Shop",
+            "--location=Shop --partial",
             "Variant SKU,Variant Price,Variant Inventory Qty\nA,5,3\n",
             "give --column stock= to",
         ),
-        ("--location=Shop", "SKU,Regular price,Stock\nA,5,3\n", "give --column stock= to"),
+        ("--location=Shop --partial", "SKU,Regular price,Stock\nA,5,3\n", "give --column stock= to"),
         ("", "Handle,SKU,COO,Shop\na,A,,3\n", "stop importing this file"),
         (
             "--location=Shop",

@@ -45,8 +45,8 @@ fn a_sale_price_is_taken_only_while_its_sale_runs() {
         ("item A", "A,9,7,2999-01-01,", "price 9"),
         ("item A", "A,9,12,,", "price 9"),
     ];
-    check("--sale-prices", header, &table);
-    check("--sale-prices=false", header, &[("item A", "A,9,7,,", "price 9")]);
+    check("--sale-prices --partial", header, &table);
+    check("--sale-prices=false --partial", header, &[("item A", "A,9,7,,", "price 9")]);
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn a_name_replaces_another_only_with_the_flag_which_the_note_spells_out() {
     check("", header, &[("item A", "A,5,Mug", "name Mug"), ("item A, named Cup", "A,5,Mug", note)]);
     check("--column=name=NAME", header, &[("item A, named Cup", "A,5,Mug", "name Mug")]);
     let of_shopify = r#"note: --column name="Title" replaces"#;
-    check("", "Title,Variant SKU,Variant Price", &[("item A, named Cup", "Mug,A,5", of_shopify)]);
+    check("--partial", "Title,Variant SKU,Variant Price", &[("item A, named Cup", "Mug,A,5", of_shopify)]);
 }
 
 fn changes(events: &str, file: &str) -> Vec<String> {

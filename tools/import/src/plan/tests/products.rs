@@ -29,12 +29,65 @@ fn a_product_without_a_price_or_a_parent_takes_its_item_off_sale() {
     ];
     check(NIGHTLY, WOOCOMMERCE, &table);
     check("--for-sale=all", WOOCOMMERCE, &[("item A", unpriced, ""), ("item A", parent, "")]);
-    check("--column=price=Trade", "SKU,Regular price,Trade", &[("item A", "A,5,", "")]);
+    check("--column=price=Trade --partial", "SKU,Regular price,Trade", &[("item A", "A,5,", "")]);
     check(
-        "--column=price= --column=name=Name",
+        "--column=price= --column=name=Name --partial",
         "SKU,Regular price,Name",
         &[("item A, adjust 1", "A,,Mug", "name Mug")],
     );
+}
+
+#[test]
+fn the_units_of_an_item_whose_product_becomes_a_parent_are_reported_once() {
+    let reported = r#"off sale + reported: "A" is taken off sale with 9 available units, since its product has become a parent"#;
+    let parent = "1,variable,A,,1,1,,";
+    let table = [
+        ("item A, adjust 9", parent, reported),
+        ("item A, adjust 9, commit 9", parent, "off sale"),
+        ("item A, adjust 9, recall", parent, ""),
+        ("item A, adjust 9", "1,simple,A,,1,1,,", "off sale"),
+    ];
+    check(NIGHTLY, WOOCOMMERCE, &table);
+    check(&format!("{NIGHTLY} --for-sale=all"), WOOCOMMERCE, &[("item A, adjust 9", parent, "")]);
+    let table = [
+        ("item B, item A, adjust 9", "1,A,1,, 2,B,1,5,A", reported),
+        ("item A, adjust 9", "1,A,1,,", "off sale"),
+    ];
+    check(NIGHTLY, "ID,SKU,Published,Regular price,Parent", &table);
+}
+
+#[test]
+fn two_items_that_get_each_other_s_names_are_reported() {
+    let header = "Handle,Title,Status,Variant SKU,Variant Price";
+    let shop = "item A, named Mug, item B, named Cup";
+    let swapped = "b,Cup,active,A,6 a,Mug,active,B,5";
+    let reported = r#"reported: "A" and "B" have each other's names in the file, so their SKUs may have been swapped; rename "A" to "Cup" and "B" to "Mug""#;
+    let kept = "note: keeps its other name";
+    let table = [
+        (shop, swapped, &*format!("price 6 + {reported} + {reported}")),
+        (shop, "a,Mug,active,A,5 b,Cup,active,B,5", ""),
+        (shop, "a,Cup,active,A,5 b,Cup,active,B,5", kept),
+        (shop, "a,Cup,active,A,5 b,Pot,active,B,5", &format!("{kept} + {kept}")),
+        ("item A, named Mug, item B, named Mug", "b,Mug,active,A,5 a,Mug,active,B,5", ""),
+    ];
+    check(NIGHTLY, header, &table);
+    let renamed = "reported: this import renames both. If the SKUs were swapped, also count both";
+    let expected = format!("price 6, name Cup + {renamed} + name Mug + {renamed}");
+    check(&format!("{NIGHTLY} --column=name=Title"), header, &[(shop, swapped, &expected)]);
+    check("", "sku,price,name", &[(shop, "A,5,Cup B,5,Mug", &format!("{kept} + {kept}"))]);
+}
+
+#[test]
+fn an_id_whose_products_are_all_unpublished_takes_its_item_off_sale_and_creates_none() {
+    let drafts = "a,archived,A,shopify,3,6 copy,draft,A,shopify,0,7";
+    let table = [("item A", drafts, "off sale"), ("item A, recall", drafts, ""), ("", drafts, "")];
+    for flags in ["", NIGHTLY, "--published-only"] {
+        check(flags, SHOPIFY, &table);
+    }
+    // The rows of one draft at several locations are no repeats.
+    let header = "Handle,Status,Variant SKU,Variant Price,Variant Inventory Qty,Location";
+    let counted = format!("{CREATED_OFF_SALE} + set 1 at x if v0 + set 2 at y if v0");
+    check("", header, &[("", "a,draft,A,5,1,x a,draft,A,5,2,y", &counted)]);
 }
 
 #[test]
@@ -141,12 +194,13 @@ fn a_run_without_counts_notes_no_units_only_for_what_it_creates_or_puts_on_sale(
 
 #[test]
 fn the_advice_on_a_delivery_names_what_must_come_before_it() {
-    let header = "Variant SKU,Variant Price";
+    let header = "Status,Variant SKU,Variant Price";
+    let row = "active,A,5";
     let inventory_first = format!("{CREATED} + note: Shopify's inventory, import that file first");
-    check("--partial", header, &[("item postage", "A,5", &inventory_first)]);
+    check("--partial", header, &[("item postage", row, &inventory_first)]);
     let table = [
-        ("item B, adjust 1", "A,5", &*format!("{CREATED} + note: has no units; enter its delivery")),
-        ("item B, adjust 1 at berlin", "A,5", &format!("{CREATED} + note: has no units; add its locations")),
+        ("item B, adjust 1", row, &*format!("{CREATED} + note: has no units; enter its delivery")),
+        ("item B, adjust 1 at berlin", row, &format!("{CREATED} + note: has no units; add its locations")),
     ];
     check("--column=stock= --partial", header, &table);
 }
@@ -155,14 +209,17 @@ fn the_advice_on_a_delivery_names_what_must_come_before_it() {
 fn a_large_count_is_advised_only_where_the_row_says_that_the_product_is_untracked() {
     let untracked = &*format!("{CREATED} + note: give it a large count");
     let tracked = &*format!("{CREATED} + note: enter its delivery");
+    let marked = &*format!("{CREATED} + note: a large count only if its supply is unlimited");
     for flags in ["", NIGHTLY] {
         check(flags, SHOPIFY, &[("", "a,active,A,,0,5", untracked)]);
-        check(
-            flags,
-            WOOCOMMERCE,
-            &[("", "1,simple,A,,1,1,,5", untracked), ("", "1,variation,A,,1,1,parent,5", tracked)],
-        );
-        check(flags, "Handle,Variant SKU,Variant Price", &[("", "a,A,5", tracked)]);
+        let table = [
+            ("", "1,simple,A,1,1,,5,", marked),
+            ("", "1,simple,A,1,backorder,,5,", untracked),
+            ("", "1,variable,P,1,1,3,, 2,variation,A,1,1,parent,5,P", tracked),
+            ("", "1,variable,P,1,1,3,, 2,variation,A,1,1,,5,P", tracked),
+        ];
+        check(flags, "ID,Type,SKU,Published,In stock?,Stock,Regular price,Parent", &table);
+        check(flags, "Handle,Status,Variant SKU,Variant Price", &[("", "a,active,A,5", tracked)]);
     }
     check(NIGHTLY, WOOCOMMERCE, &[("", "1,simple,A,,1,0,,5", tracked)]);
 }

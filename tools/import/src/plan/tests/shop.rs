@@ -36,6 +36,8 @@ pub struct Shop {
     now: i64,
     /// The value of `--counted-at`.
     counted_at: Option<Timestamp>,
+    /// An item as the plan has looked it up, if it has changed since.
+    looked_up: Option<Account>,
 }
 
 /// The plan of all accounts of a file.
@@ -68,9 +70,11 @@ impl Shop {
     /// | `own 5`, `own-step -2` | This import has made its first or its second adjustment. |
     /// | `sell 2`, `return 2` | Units leave or come back with an order. |
     /// | `commit 2`, `write-off 2`, `void 2` | Units are paid for, are cancelled without restocking, or are committed again. |
+    /// | `hold 2`, `release 2` | Units wait for a payment, or no longer do. |
     /// | `idle 3` | So many entries change no units. |
     /// | `trim` | The item's first entry is trimmed. |
     /// | `COUNT` | This is the time of `--counted-at`, which the import then gets. |
+    /// | `LOOKUP` | The plan looks the item up now, and reads its statement after the later events. |
     /// | `customer ann` | The customer is created. |
     /// | `has 5`, `has 5 EUR` | The wallet has this balance now. |
     /// | `got 5`, `got 5 EUR` | This import has opened the balance. |
@@ -86,6 +90,7 @@ impl Shop {
             let id = self.newest.clone();
             match verb {
                 "COUNT" => self.counted_at = Some(time),
+                "LOOKUP" => self.looked_up = Some(self.items[&id].account(&id)),
                 "customer" | "has" | "got" => self.customers.entry(id).or_default().play(verb, argument),
                 _ => self.items.entry(id).or_default().play(verb, argument, location, time),
             }
@@ -125,7 +130,7 @@ impl Shop {
         accounts.iter().for_each(|account| plan.unlisted.check(account, &table));
         for rows in table.rows_by_id().map(Result::unwrap) {
             let id = &rows[0].id;
-            let account = accounts.iter().find(|account| account.id == *id);
+            let account = self.looked_up.iter().chain(accounts).find(|account| account.id == *id);
             let mut facts = Facts::default();
             let writes = loop {
                 let case = Case {
@@ -148,12 +153,10 @@ impl Shop {
     }
 
     fn link(&self, table: &mut Table) {
-        let exists = |sku: &str| self.items.contains_key(sku);
-        let variants =
-            table.variants_with_labels().map(Result::unwrap).filter(|variant| !exists(&variant.id));
-        let links =
-            variants.filter_map(|it| Some((it.id.clone(), it.linked_item(exists)?.to_owned()))).collect();
-        table.link(links);
+        if let Some(mut labels) = table.labels().unwrap() {
+            self.items.keys().for_each(|sku| labels.add_item(sku));
+            table.link(&labels).unwrap();
+        }
     }
 
     /// Returns how many entries were read for a period.
@@ -180,6 +183,10 @@ impl Shop {
                     period.push(entry, start)
                 });
                 facts.periods.insert(location, period);
+            }
+            Question::Units(location) => {
+                let units = self.items[id].account(id).units_at(location.as_deref()).unwrap();
+                facts.newer_units.insert(location, units);
             }
             Question::Catalog => panic!("the catalog is given"),
         }

@@ -1,6 +1,6 @@
 //! Which items an export of products lacks, and which items Shopify's inventory means.
 
-use super::check;
+use super::{Shop, check};
 
 const SHOPIFY: &str = "Handle,Status,Option1 Value,Variant SKU,Variant Price";
 const WOOCOMMERCE: &str = "ID,Type,SKU,Published,Regular price";
@@ -21,6 +21,23 @@ fn an_item_on_sale_that_no_row_names_is_reported_and_does_not_change() {
     ];
     check(NIGHTLY, SHOPIFY, &table);
     check(NIGHTLY, WOOCOMMERCE, &[("item B, item A", "2,simple,B,1,5", NO_A)]);
+}
+
+#[test]
+fn the_first_50_items_that_are_off_sale_with_available_units_and_no_row_are_named() {
+    let note = |events: &str, flags: &str| {
+        Shop::after(events).plan(flags, &format!("{SHOPIFY}\nb,draft,,B,5\n")).unlisted.note_idle_units()
+    };
+    let archived = "item A, adjust 9, recall";
+    assert!(
+        note(archived, NIGHTLY).unwrap().contains(r#"without a row: "A" with 9 available units. Only if"#)
+    );
+    assert_eq!(note(archived, "--partial"), None);
+    for events in ["item A, adjust 9", "item A, adjust 9, commit 9, recall", "draft B, adjust 9"] {
+        assert_eq!(note(events, NIGHTLY), None, "{events}");
+    }
+    let many = String::from_iter((10..62).map(|number| format!("draft A{number}, adjust 1, ")));
+    assert!(note(&many, NIGHTLY).unwrap().contains(r#""A59" with 1 available unit, and 2 more. Only if"#));
 }
 
 #[test]
@@ -61,22 +78,27 @@ fn a_wrong_or_skipped_row_names_its_own_item_and_a_row_with_an_image_names_none(
     check(&flags, SHOPIFY, &table);
     let table = [("item A", "1,variable,A,1,", ""), ("item A", "1,simple,A,1,", "")];
     check(&format!("{NIGHTLY} --for-sale=all"), WOOCOMMERCE, &table);
-    check("--column=price=Trade", "SKU,Regular price,Trade", &[("item A", "A,5,", "")]);
+    check("--column=price=Trade", "SKU,Published,Regular price,Trade", &[("item A", "A,1,5,", "")]);
 }
 
 #[test]
 fn without_prices_a_variant_is_told_from_an_image_by_its_options() {
     let table = [
-        ("item tee:S, item tee:M", "tee,Tee,S,, tee,,M,,", "name Tee - S + name Tee - M"),
-        ("item tee, item tee:S", "tee,Tee,S,, tee,,,,", r#"name Tee - S + reported: no row names "tee""#),
+        ("item tee:S, item tee:M", "tee,Tee,active,S,, tee,,,M,,", "name Tee - S + name Tee - M"),
+        (
+            "item tee, item tee:S",
+            "tee,Tee,active,S,, tee,,,,,",
+            r#"name Tee - S + reported: no row names "tee""#,
+        ),
     ];
-    let header = "Handle,Title,Option1 Value,Variant SKU,Variant Price";
+    let header = "Handle,Title,Status,Option1 Value,Variant SKU,Variant Price";
     check(&format!("{NIGHTLY} --column=price= --column=name=Title"), header, &table);
 }
 
 const INVENTORY: &str = "Handle,Option1 Value,Option2 Value,SKU,COO,Shop";
 const COUNTED: &str = "if item v1 + set 2 at Shop if v0";
 const UNKNOWN: &str = "reported: does not exist";
+const IN_DOUBT: &str = "reported: gets no count, since its options do not tell";
 
 #[test]
 fn an_inventory_s_labels_mean_the_item_with_their_handles() {
@@ -101,17 +123,41 @@ fn an_inventory_s_labels_mean_the_item_with_their_handles() {
 
 #[test]
 fn labels_mean_no_item_if_there_is_a_second_item_or_a_second_variant() {
-    let one_counted = format!("{UNKNOWN} + {COUNTED}");
+    let one_counted = format!("{IN_DOUBT} + {COUNTED}");
     let table = [
-        ("item s:3-5:1-2, item s:3-5:1/2", "s,3.5,1/2,,,2", UNKNOWN),
-        ("item s:3-5", "s,3.5,,,,2 s,3/5,,,,2", &format!("{UNKNOWN} + {UNKNOWN}")),
+        ("item s:3-5:1-2, item s:3-5:1/2", "s,3.5,1/2,,,2", IN_DOUBT),
+        ("item s:3-5", "s,3.5,,,,2 s,3/5,,,,2", &format!("{IN_DOUBT} + {IN_DOUBT}")),
         ("item s:3-5", "s,3.5,,,,2 s,3-5,,,,2", &one_counted),
         ("item s:3-5", "s,3.5,,,,2 t,,,s:3-5,,2", &one_counted),
-        ("item s:3-5", "s,3.5,,,,2 s,3/5,,,,many", UNKNOWN),
+        ("item s:3-5", "s,3.5,,,,2 s,3/5,,,,many", IN_DOUBT),
         // Each item fits only one of the variants.
         ("item s:3-5:A, item s:3-5:A+", "s,3.5,A,,,2 s,3.5,A+,,,2", &format!("{COUNTED} + {COUNTED}")),
     ];
     check("--ids-from-handles=missing --skip-bad-rows", INVENTORY, &table);
+}
+
+#[test]
+fn a_label_is_in_doubt_beside_a_numbered_handle_that_no_variant_accounts_for() {
+    let both_counted = format!("{COUNTED} + {COUNTED}");
+    let table = [
+        (
+            "item t:orange, item t:orange-1",
+            "t,Orange,,,,2",
+            r#"reported: whether it is "t:orange" or "t:orange-1""#,
+        ),
+        ("item t:orange, item t:orange-12", "t,orange,,,,2", IN_DOUBT),
+        ("item t:orange:S, item t:orange-1:S", "t,Orange,S,,,2", IN_DOUBT),
+        ("item t:red:s, item t:red-1:s-2", "t,Red,S,,,2", IN_DOUBT),
+        ("item t:eu-38, item t:eu-38-5", "t,EU_38,,,,2 t,EU_38.5,,,,2", &both_counted),
+        ("item t:38, item t:38-5", "t,38,,,,2 t,38.5,,,,2", &both_counted),
+        ("item t:orange, item t:orange-red, item u:orange-1", "t,Orange,,,,2", COUNTED),
+        ("item t:orange:S, item t:orange-1:M", "t,Orange,S,,,2", COUNTED),
+        // These options are no handles, and so are not linked.
+        ("item t:Orange, item t:Orange-1", "t,Orange,,,,2", COUNTED),
+    ];
+    for flags in ["", "--published-only"] {
+        check(&format!("--ids-from-handles=missing {flags}"), INVENTORY, &table);
+    }
 }
 
 #[test]

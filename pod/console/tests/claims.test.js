@@ -55,9 +55,9 @@ test("a refund's form shows the units' value and earlier money, and warns of an 
   await controlOf("Units").fill("1");
   await controlOf("Amount").fill("40");
   assert.deepEqual(await texts("dialog .facts div"), [
-    "Value of the chosen units€25.00",
     "Value of the units recorded as cancelled or returned€0.00",
     "Money that has gone back, for any reason€10.00",
+    "Value of the chosen units€25.00",
   ]);
   await warns("€40.00 is more than the chosen units' value of €25.00.");
   await looksRight(page, "office-above-value");

@@ -487,7 +487,7 @@ test("after another void, the steps repeat the refund in two parts, and leave th
     "Press Refund, choose no units, and refund €10.00 with €0.34 of tax the way it was paid.",
     "Take the €15.00 out again with Adjust wallet.",
   ]);
-  await shows(page, "dialog p", /Do not use Refund again.*another void.*the wallet would get less than €20.00/);
+  await shows(page, "dialog p", /Do not use Refund again.*Another void.*the wallet would get less than €20.00/);
   await looksRight(page, "office-low-wallet-in-parts");
 
   await open(customer);

@@ -54,7 +54,7 @@ function repeatInParts(order: Order, refund: Refund): Repeat {
     `Press Refund, choose no units, and refund ${show(amount)}` +
     `${order.tax === "0" ? "" : ` with ${show(taxInAmount)} of tax`} ${target}.`;
   return [
-    `${NO_GIFT} Do not use Refund again for that: since another void, the card can take more, so the wallet would get ` +
+    `${NO_GIFT} Do not use Refund again for that. Another void has left room on the card, so the wallet would get ` +
       `less than ${show(toWallet)}. Note these steps instead, and take all five:`,
     [step(toWallet, walletTax, "to the wallet"), step(providerPart(refund), tax - walletTax, "the way it was paid")],
   ];

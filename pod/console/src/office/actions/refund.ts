@@ -73,10 +73,11 @@ function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancel
     !isCancellation && toPack.length > 0 && muted("A partial refund stops no parcel. For units that are not shipped yet, use Cancel."),
     ...picker.fields,
     ...present(!isCancellation && receiveNote(order)).map((note) => muted(note)),
-    figures,
-    hasUnsharedDiscount(order) && muted(`The value is the units' share of the total, after the order's discount of ${show(order.discount)}.`),
+    // A note speaks of the first two sums, so no other figure may stand above them.
     hasSums && facts("facts", listSums(order, sums)),
     ...notes.map((note) => muted(note)),
+    figures,
+    hasUnsharedDiscount(order) && muted(`The value is the units' share of the total, after the order's discount of ${show(order.discount)}.`),
     field(`Amount (${needsAmount(order, []) ? "" : "optional, "}up to ${show(amountLeft(order))})`, typed.amount),
     excess,
     typed.lineChoice,

@@ -67,11 +67,11 @@ pub enum StockStatus {
 /// Why a file does not say whether a product is published.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StatusGap {
-    NoStatusColumn,
+    MissingStatusColumn,
     /// The file lacks the column in which a variant names its product.
-    NoProductColumn,
+    MissingProductColumn,
     /// The file lacks the product's row, or a cell with a status is empty.
-    NoCell,
+    EmptyCellOrMissingRow,
 }
 
 /// An id that an earlier import may have given to a product of Shopify or WooCommerce.

@@ -33,13 +33,15 @@ impl Case<'_> {
         let statuses = self.run.table.status_columns();
         let product = if self.header().format == Format::WooCommerce { "Parent" } else { "Handle" };
         let detail = match gap {
-            StatusGap::NoStatusColumn => format!("there is no column {statuses}; export or add that column"),
-            StatusGap::NoProductColumn => {
+            StatusGap::MissingStatusColumn => {
+                format!("there is no column {statuses}; export or add that column")
+            }
+            StatusGap::MissingProductColumn => {
                 format!(
                     "there is no column \"{product}\", which names a variant's product; export or add that column"
                 )
             }
-            StatusGap::NoCell => format!(
+            StatusGap::EmptyCellOrMissingRow => format!(
                 "the row of its product is missing, or a cell in {statuses} is empty; export the whole product, or add its \
                  status"
             ),

@@ -99,11 +99,11 @@ impl<'a> RowReader<'a> {
         let Survey { header, shop, products, .. } = self.file;
         let needs_product = header.format == Format::Shopify || self.is_variation(record);
         if shop.statuses.is_empty() {
-            header.is_of_products().then_some(StatusGap::NoStatusColumn)
+            header.is_of_products().then_some(StatusGap::MissingStatusColumn)
         } else if needs_product && !products.has_reference_column() {
-            Some(StatusGap::NoProductColumn)
+            Some(StatusGap::MissingProductColumn)
         } else {
-            Some(StatusGap::NoCell)
+            Some(StatusGap::EmptyCellOrMissingRow)
         }
     }
 

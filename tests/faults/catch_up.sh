@@ -64,7 +64,7 @@ miss_orders() {
 has_caught_up() {
   note_disk
   note_peak 2
-  ready 2 >/dev/null && all_report 'all(.shards[]; .leader and (.behind | not))'
+  are_ready && ready 2
 }
 
 # The older release may need more memory for a catch-up, so its pod gets no limit.

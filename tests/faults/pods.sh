@@ -61,7 +61,13 @@ start_nginx() {
 
 # all_report CONDITION: whether all running pods answer, and each status meets this condition of jq.
 all_report() { statuses "${#pods[@]}" | jq -e "length == ${#pids[@]} and all($1)"; }
-are_ready() { all_report '.not_ready == [] and all(.disks[]; .whole) and all(.shards[]; .leader and (.behind | not))'; }
+
+# If they are not, it prints each pod's reasons.
+are_ready() {
+  all_report '.not_ready == [] and all(.disks[]; .whole) and all(.shards[]; .leader and (.behind | not))' && return
+  statuses "${#pods[@]}" | jq -c 'map({pod, not_ready})'
+  return 1
+}
 
 # The purchases that the running pods have committed since they started.
 sold() { statuses "${#pods[@]}" | jq 'map(.committed) | add'; }

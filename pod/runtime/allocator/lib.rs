@@ -25,7 +25,8 @@ pub const COUNTER: Option<fn() -> u64> = cfg_select! {
     _ => None,
 };
 
-/// The function that gives all unused memory back to the kernel at once, if the allocator has one. Any thread may call it.
+/// The function that gives the allocator's empty pages back to the kernel at once, if the allocator has one. Any thread may call
+/// it. It leaves the pages that other threads still own, and those in which any block is in use.
 ///
 /// By itself, mimalloc 3 keeps freed memory for 4 s: its `purge_delay` of 1,000 ms, times its `arena_purge_mult`. Even a shorter
 /// delay is no bound, because a thread looks for expired memory only after 10,000 allocations on mimalloc's slow path.

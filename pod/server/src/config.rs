@@ -201,6 +201,12 @@ impl Config {
         self.peers.iter().chain(&self.further_peers).map(|(&pod, address)| (pod, address))
     }
 
+    /// Whether all pods run on this machine, or in this container.
+    pub(crate) fn are_peers_on_loopback(&self) -> bool {
+        let is_loopback = |at: std::net::SocketAddr| at.ip().is_loopback();
+        self.peers.values().all(|address| address.parse().is_ok_and(is_loopback))
+    }
+
     /// The host names that the HTTP ports accept in the `Host` header: those of all pods, and those in `api.hosts`.
     #[must_use]
     pub fn hosts(&self) -> Vec<String> {

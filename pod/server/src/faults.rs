@@ -7,7 +7,6 @@ use kassa_runtime::faults::Faults;
 use kassa_supervisor::fault::PodFault;
 use kassa_terminal::exit::say;
 use kassa_terminal::fail::{self, Exit};
-use std::net::SocketAddr;
 use std::time::Duration;
 use tracing::info;
 
@@ -16,11 +15,10 @@ use tracing::info;
 /// # Errors
 /// If the pod could be reached from another machine.
 pub fn obey_stdin(faults: Faults, config: &Config) -> anyhow::Result<()> {
-    let on_loopback = |address: &String| address.parse().is_ok_and(|at: SocketAddr| at.ip().is_loopback());
     let alone = config.http.ip().is_loopback()
         && config.operator.ip().is_loopback()
         && config.fabric.ip().is_loopback()
-        && config.peers.values().all(on_loopback);
+        && config.are_peers_on_loopback();
     if !alone {
         return Err(fail::usage(
             "--faults-from-stdin: only a pod whose addresses are all loopback's can be made ill",

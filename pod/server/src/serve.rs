@@ -12,6 +12,7 @@ mod formation;
 mod links;
 mod majority;
 pub mod memory;
+mod purge;
 mod start;
 mod statefulset;
 mod stop;
@@ -80,12 +81,8 @@ pub fn run(args: &ServeArgs, purge: Option<fn()>) -> anyhow::Result<Exit> {
     }
     let mut limits = memory::limits(&config)?;
     limits.api.connections_max = limits.api.connections_max.min(OpenFiles::now().connections);
-    if let Some(purge) = purge {
-        memory::purge_when_scarce(&config, purge)
-            .context("the thread that frees memory cannot be started")?;
-    }
     let runtime = port::runtime(io_threads()).context("the threads that serve cannot be started")?;
-    let served = runtime.block_on(serve(config, limits, args));
+    let served = runtime.block_on(serve(config, limits, args, purge));
     // The remaining tasks hold nothing that needs a clean shutdown.
     runtime.shutdown_background();
     served.map(|()| Exit::Done)
@@ -96,7 +93,7 @@ fn io_threads() -> usize {
     std::thread::available_parallelism().map_or(1, |processors| (processors.get() / 2).clamp(1, 4))
 }
 
-async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Result<()> {
+async fn serve(config: Config, limits: Limits, args: &ServeArgs, purge: Option<fn()>) -> anyhow::Result<()> {
     let mut peers: BTreeMap<_, _> =
         config.addresses().map(|(pod, address)| (pod, address.clone())).collect_tree();
     let peer_address = peers.remove(&config.pod);
@@ -113,6 +110,10 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let fabric = listen("fabric", config.fabric)?;
     let listener = listen_to_operators(&config)?;
     let (handle, inbox) = Handle::channel(INBOX_EVENTS_MAX, faults.clock.clone());
+    if let Some(purge) = purge {
+        purge::start(&config, handle.board().clone(), purge)
+            .context("the thread that frees memory cannot be started")?;
+    }
     let shop =
         Arc::new(Shop::new(handle.clone(), &limits.api, gate).allowing_test_data(config.allow_test_data));
     let (init, inits) = mpsc::channel(1);

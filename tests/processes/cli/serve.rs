@@ -139,3 +139,16 @@ fn too_little_memory_is_refused_and_less_than_usual_is_shared() {
     pod.wait_ready();
     assert_eq!(pod.terminate().0, Some(0));
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_pod_has_a_thread_that_frees_memory() {
+    let directory = tempfile::tempdir().unwrap();
+    let [http, fabric, ..] = free_ports();
+    let pod = start(directory.path(), 0, http, &[fabric]);
+    eventually_some("the thread runs", || {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", pod.pid())).unwrap().flatten();
+        let names: Vec<_> = threads.flat_map(|it| std::fs::read_to_string(it.path().join("comm"))).collect();
+        if names.iter().any(|name| name == "kassa-memory\n") { Ok(()) } else { Err(names) }
+    });
+}

@@ -4,17 +4,15 @@
 //! until the pod fits even when all of them are reached at once. Such a pod rejects clients earlier, instead of being killed for
 //! lack of memory.
 //!
-//! No limit covers the freed memory that the allocator keeps. [`purge_when_scarce`] gives that memory back to the kernel.
+//! No limit covers the freed memory that the allocator keeps. [`super::purge`] gives that memory back to the kernel.
 
 use crate::config::Config;
 use crate::operator::process;
 use kassa_terminal::fail::{self, Failure};
-use std::time::Duration;
-use std::{io, thread};
 use tracing::info;
 
 const KIB: u64 = 1 << 10;
-const MIB: u64 = 1 << 20;
+pub(super) const MIB: u64 = 1 << 20;
 
 /// The share of memory reserved for kernel buffers and for the allocator, which returns memory late and in whole pages.
 const SPARE_PERCENT: u64 = 10;
@@ -37,15 +35,6 @@ const JOURNAL_ENTRY_BYTES: u64 = 100;
 const WATERMARK_BYTES: u64 = 200;
 /// The factor by which messages and bodies grow when they are decoded.
 const DECODED_TIMES: u64 = 4;
-
-/// Memory is scarce while the pod uses more than this share of what it may use. The rest leaves room for sudden bursts.
-const SCARCE_PERCENT: u64 = 60;
-/// The pause between two purges while memory is scarce.
-const PAUSE_MS_MIN: u64 = 10;
-/// The longest pause between two checks of the pod's memory.
-const PAUSE_MS_MAX: u64 = 1_000;
-/// The fastest growth that the pod expects. It checks its memory again before such growth would make memory scarce.
-const GROWTH_BYTES_PER_MS: u64 = MIB;
 
 /// The limits of the API, the node and the links.
 #[derive(Clone, Debug)]
@@ -112,33 +101,8 @@ pub fn limits(config: &Config) -> Result<Limits, Failure> {
     Ok(limits)
 }
 
-/// Starts a thread that calls `purge` while memory is scarce. `purge` makes the allocator give unused memory back to the kernel.
-///
-/// A pod with enough memory does not purge, because it would pay a page fault for each page that it needs again.
-///
-/// # Errors
-/// If the thread cannot be started.
-pub fn purge_when_scarce(config: &Config, purge: fn()) -> io::Result<()> {
-    let (allowed, _) = allowed_bytes(config);
-    let watch = move || {
-        loop {
-            thread::sleep(purge_if_scarce(process::resident_bytes(), allowed, purge));
-        }
-    };
-    thread::Builder::new().name("kassa-memory".to_owned()).spawn(watch).map(drop)
-}
-
-/// Calls `purge` if memory is scarce, and returns the pause until the next check. `resident` and `allowed` are in bytes.
-fn purge_if_scarce(resident: u64, allowed: u64, purge: impl FnOnce()) -> Duration {
-    let headroom = (allowed / 100 * SCARCE_PERCENT).saturating_sub(resident);
-    if headroom == 0 {
-        purge();
-    }
-    Duration::from_millis((headroom / GROWTH_BYTES_PER_MS).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX))
-}
-
 /// The memory that the pod may use, and the source of that limit for messages.
-fn allowed_bytes(config: &Config) -> (u64, &'static str) {
+pub(super) fn allowed_bytes(config: &Config) -> (u64, &'static str) {
     match config.memory_mib {
         0 => (process::memory_limit_bytes().unwrap_or(u64::MAX), "its machine or container"),
         mib => (mib * MIB, "`limits.memory_mb`"),
@@ -168,8 +132,8 @@ impl Limits {
             part(&mut node.retained_bytes_max, 1, 12 * MIB),
             part(&mut node.walks_bytes_max, 1, 4 * MIB),
             part(&mut links.inbox_bytes_max, DECODED_TIMES, 2 * MIB),
-            // Each peer has a send queue, and a read buffer of the same size. The queue must hold the burst that all shards send
-            // when a link comes up.
+            // Each peer has a send queue, which must hold the burst that all shards send when a link comes up. As much again is
+            // set aside for the peer's read buffer. This limit does not bound that buffer, which holds one frame and one read.
             part(&mut links.backlog_bytes_max, 2 * peers, 6 * MIB),
             part(&mut api.bodies_bytes_max, DECODED_TIMES, kassa_api::V1_BODY_BYTES_MAX),
             // Two pages, so that one that waits for a shard does not keep all other readers out.
@@ -254,20 +218,6 @@ mod tests {
                 connections = limits.api.connections_max;
             }
         }
-    }
-
-    #[test]
-    fn a_pod_purges_only_near_its_limit_and_checks_more_often_as_it_gets_there() {
-        let check = |resident_mib: u64, allowed: u64| {
-            let mut purged = false;
-            let pause = purge_if_scarce(resident_mib * MIB, allowed, || purged = true);
-            (purged, pause.as_millis())
-        };
-        assert_eq!(check(200, u64::MAX), (false, 1_000));
-        assert_eq!(check(50, 256 * MIB), (false, 103));
-        assert_eq!(check(153, 256 * MIB), (false, 10));
-        assert_eq!(check(154, 256 * MIB), (true, 10));
-        assert_eq!(check(300, 256 * MIB), (true, 10));
     }
 
     #[test]

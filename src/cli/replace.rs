@@ -3,6 +3,7 @@
 //! The pod must already be running with an empty directory. Its log and its `/readyz` then say that it is waiting. Any other pod
 //! accepts the command, which shows the progress of the refill. The refill continues if the command is interrupted.
 
+use super::status::stall::{self, Stall};
 use anyhow::Context;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -102,6 +103,7 @@ async fn watch(
     began: Instant,
 ) -> anyhow::Result<Ended> {
     let (pod, bar) = (args.pod, if args.json { ProgressBar::hidden() } else { bar(args.pod) });
+    let mut stall = Stall::new(Instant::now());
     while began.elapsed() < Duration::from_secs(args.seconds) {
         if let Ok(Some(status)) = operate::planner(targets).await {
             if let Some(refill) = status.disks.iter().find(|it| it.disk == new.disk).and_then(|it| it.refill)
@@ -116,11 +118,13 @@ async fn watch(
                 return Ok(ended.map_err(fail::impossible)?);
             }
         }
+        stall.explain(&bar, targets).await;
         tokio::time::sleep(LOOK_EVERY).await;
     }
     bar.abandon();
+    let why = stall::problems(targets).await.unwrap_or_else(|| "look at the pod's log".to_owned());
     Err(fail::impossible(format!(
-        "pod {pod} is not whole after {} s; its refill goes on\nlook at `kassa status` and at the pod's log",
+        "pod {pod} is not whole after {} s; its refill goes on\n{why}",
         args.seconds
     ))
     .into())

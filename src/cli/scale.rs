@@ -3,6 +3,7 @@
 //! Any pod accepts the command. With `--wait`, the command shows the progress until all shards have moved. The moves continue if
 //! the command is interrupted. A later `kassa scale` may change the number again at any time.
 
+use super::status::stall::{self, Stall};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use kassa_client::Target;
@@ -183,6 +184,7 @@ async fn watch(
     let mut is_heard = false;
     let mut told_at = began;
     let (mut answered_at, mut is_silent) = (Instant::now(), false);
+    let mut stall = Stall::new(Instant::now());
     while began.elapsed() < Duration::from_secs(args.seconds) {
         let planner = operate::planner(targets).await?;
         if planner.is_some() {
@@ -228,6 +230,7 @@ async fn watch(
                 print::line(&format!("{} of {all} moves; {}", bar.position(), bar.message()));
             }
         }
+        stall.explain(&bar, targets).await;
         tokio::time::sleep(LOOK_EVERY).await;
     }
     bar.abandon();
@@ -236,11 +239,9 @@ async fn watch(
     } else {
         "not all is in place".to_owned()
     };
-    Err(fail::impossible(format!(
-        "{what} after {} s; the data moves on\nlook at `kassa status`",
-        args.seconds
-    ))
-    .into())
+    let why = stall::problems(targets).await;
+    let why = why.unwrap_or_else(|| "`kassa status` shows what is left to move".to_owned());
+    Err(fail::impossible(format!("{what} after {} s; the data moves on\n{why}", args.seconds)).into())
 }
 
 fn urls(targets: &[Target]) -> String {

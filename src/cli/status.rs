@@ -1,8 +1,10 @@
 //! `kassa status`: lists the cluster's problems, and shows which pods hold and lead the shards.
 //!
 //! [`survey`] asks the pods, [`verdict`] finds problems, [`tables`] formats the answers, and [`moves`] describes moving shards.
+//! [`stall`] shows the problems to commands that wait.
 
 mod moves;
+pub mod stall;
 mod survey;
 mod tables;
 mod verdict;
@@ -15,7 +17,7 @@ use kassa_runtime::clock::wall_us;
 use kassa_server::loss;
 use kassa_server::operator::builds::Builds;
 use kassa_server::operator::findings::zones;
-use kassa_server::operator::report::shards_down;
+use kassa_server::operator::report::{planner, shards_down};
 use kassa_terminal::fail::Exit;
 use kassa_terminal::print;
 use serde::Serialize;
@@ -99,7 +101,9 @@ fn text(survey: &Survey, problems: &[String], each_shard: bool) -> String {
     let statuses = survey.statuses();
     let shards = newest(&statuses);
     let mut parts = vec![verdict::shown(survey, &shards, problems)];
-    parts.extend(copies(&shards).and_then(loss::warning).map(str::to_owned));
+    // A shard's own list of replicas lacks those on a lost disk, which a refill brings back.
+    let replicas = planner(&statuses).and_then(|planner| planner.plan.replicas());
+    parts.extend(replicas.and_then(loss::warning).map(str::to_owned));
     parts.extend(zones::findings(&statuses).iter().map(|finding| format!("warning: {}", finding.what)));
     parts.extend(Builds::of(&statuses).lines());
     parts.extend(zones::layout(&statuses));
@@ -139,12 +143,6 @@ fn newest(statuses: &[&Status]) -> BTreeMap<(String, u16), Shard> {
         known.newest.open = open;
     }
     shards
-}
-
-/// The lowest number of replicas that any payment or stock shard has.
-fn copies(shards: &BTreeMap<(String, u16), Shard>) -> Option<usize> {
-    let of_modules = shards.iter().filter(|((module, _), _)| MODULES.contains(&module.as_str()));
-    of_modules.map(|(_, shard)| shard.newest.replicas.len()).min()
 }
 
 #[cfg(test)]
@@ -189,6 +187,5 @@ mod tests {
         let shards = newest(&pods.each_ref());
         let shard = &shards[&("stock".to_owned(), 0)];
         assert_eq!((shard.behind, shard.newest.leader, shard.newest.open), (1, Some(2), 2));
-        assert_eq!(copies(&shards), Some(3));
     }
 }

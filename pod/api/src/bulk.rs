@@ -11,6 +11,7 @@ use super::answers::CheckedOut;
 use super::outcome;
 use super::problem::{Problem, ProblemDetails};
 use kassa_contract::request::{Answer, OrderId, Outcome, Refusal};
+use kassa_runtime::handle::Handle;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -50,7 +51,7 @@ impl Checkouts {
 /// # Errors
 /// 504 if an outcome is unknown, or if one operation was done while another could not run. 429 or 503 if an operation could not
 /// run and none was done.
-pub(super) fn settle(outcomes: Vec<Outcome>) -> Result<Vec<Result<Answer, Refusal>>, Problem> {
+pub(super) fn settle(outcomes: Vec<Outcome>, pod: &Handle) -> Result<Vec<Result<Answer, Refusal>>, Problem> {
     let (mut results, mut not_done) = (Vec::with_capacity(outcomes.len()), None);
     for outcome in outcomes {
         match outcome {
@@ -59,7 +60,7 @@ pub(super) fn settle(outcomes: Vec<Outcome>) -> Result<Vec<Result<Answer, Refusa
             Outcome::Overloaded => not_done = not_done.or(Some(outcome::overloaded())),
             // If some operations are unavailable (503) and others overloaded (429), answer 503, which makes nginx try another
             // pod.
-            Outcome::Unavailable => not_done = Some(outcome::unavailable()),
+            Outcome::Unavailable => not_done = Some(outcome::unavailable(pod)),
             Outcome::Unknown => return Err(outcome::unknown()),
         }
     }
@@ -75,9 +76,11 @@ mod tests {
     use super::*;
     use Outcome::{Overloaded, Unavailable, Unknown};
     use kassa_contract::money::Money;
+    use kassa_runtime::clock::Clock;
 
     #[test]
     fn the_status_is_true_of_every_order() {
+        let (pod, _events) = Handle::channel(1, Clock::start());
         let paid = || Outcome::Done(Answer::CheckedOut { order: "a".into(), total_cost: Money::ZERO });
         let refused = || Outcome::Refused(Refusal::InsufficientCredit);
         for (one, other, expected) in [
@@ -93,7 +96,7 @@ mod tests {
             (Unavailable, Unknown, 504),
         ] {
             for outcomes in [vec![one.clone(), other.clone()], vec![other, one]] {
-                let told = settle(outcomes.clone());
+                let told = settle(outcomes.clone(), &pod);
                 let status = told.map_or_else(|problem| problem.code.status().as_u16(), |_| 200);
                 assert_eq!(status, expected, "{outcomes:?}");
             }

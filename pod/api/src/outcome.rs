@@ -8,27 +8,30 @@ use kassa_contract::items::{LOCATIONS_MAX, split_account};
 use kassa_contract::orders::{OrderState, REFUNDED_LINES_MAX, REFUNDS_MAX, SHIPMENTS_MAX, SHIPPED_LINES_MAX};
 use kassa_contract::request::{ItemId, NotReplaced, Outcome, Refusal};
 use kassa_contract::v1::Declined;
+use kassa_runtime::handle::Handle;
 use kassa_shop::order::ITEMS_MAX;
 
-/// Converts a successful outcome to its response.
+/// Converts a successful outcome to its response. `pod` is the pod that was asked.
 ///
 /// # Errors
 /// The problem that describes any other outcome.
-pub fn tell(outcome: Outcome) -> Result<Response, Problem> {
+pub fn tell(outcome: Outcome, pod: &Handle) -> Result<Response, Problem> {
     match outcome {
         Outcome::Done(answer) => Ok(answers::response(answer)),
         Outcome::Refused(refusal) => Err(refuse(refusal)),
         Outcome::Overloaded => Err(overloaded()),
-        Outcome::Unavailable => Err(unavailable()),
+        Outcome::Unavailable => Err(unavailable(pod)),
         Outcome::Unknown => Err(unknown()),
     }
 }
 
-pub(super) fn unavailable() -> Problem {
-    Problem::new(
-        Code::Unavailable,
-        "no majority of the replicas could be reached in time; nothing was done: try again soon",
-    )
+/// The 503 error. A pod that is not ready, as while it catches up, gives its own reason, since the other pods may sell as usual.
+pub(super) fn unavailable(pod: &Handle) -> Problem {
+    let why = match pod.ready() {
+        Ok(()) => "no majority of the replicas could be reached in time".to_owned(),
+        Err(reasons) => reasons.join("; "),
+    };
+    Problem::new(Code::Unavailable, format!("{why}; nothing was done: try again soon"))
 }
 
 pub(super) fn cluster_stopped() -> Problem {
@@ -191,9 +194,27 @@ fn decline(why: Declined) -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kassa_runtime::clock::Clock;
+
+    #[test]
+    fn only_a_ready_pod_blames_the_majority() {
+        let (pod, _events) = Handle::channel(1, Clock::start());
+        let detail = |reasons: &[&str]| {
+            pod.readiness().publish(reasons.iter().map(ToString::to_string).collect());
+            tell(Outcome::Unavailable, &pod).unwrap_err().detail
+        };
+        assert_eq!(
+            detail(&["this pod is catching up"]),
+            "this pod is catching up; nothing was done: try again soon"
+        );
+        assert!(detail(&[]).starts_with("no majority"));
+        pod.readiness().stand_aside(true);
+        assert!(detail(&[]).starts_with("this pod is much slower"));
+    }
 
     #[test]
     fn each_outcome_has_its_status_and_code() {
+        let (pod, _events) = Handle::channel(1, Clock::start());
         for (outcome, status, code) in [
             (Outcome::Refused(Refusal::BadAmount("x".into())), 400, "bad_amount"),
             (Outcome::Refused(Refusal::OrderNotFound("o".into())), 404, "order_not_found"),
@@ -209,7 +230,7 @@ mod tests {
             (Outcome::Unavailable, 503, "unavailable"),
             (Outcome::Unknown, 504, "outcome_unknown"),
         ] {
-            let problem = tell(outcome).expect_err(code);
+            let problem = tell(outcome, &pod).expect_err(code);
             assert_eq!((problem.code.status().as_u16(), problem.code.word()), (status, code));
             assert_eq!(problem.code.is_passing(), matches!(status, 429 | 503), "{code}");
         }

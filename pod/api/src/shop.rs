@@ -118,11 +118,11 @@ impl Shop {
         self.before_answer(served.as_ref().map(|reply| &reply.outcome));
         match served.unwrap_or_else(|| Outcome::Overloaded.into()) {
             // A read changes nothing, so a time-out is reported as 503 ("nothing was done") instead of 504 ("outcome unknown").
-            Reply { outcome: Outcome::Unknown, .. } if is_read => Err(outcome::unavailable()),
+            Reply { outcome: Outcome::Unknown, .. } if is_read => Err(outcome::unavailable(&self.handle)),
             Reply { outcome: Outcome::Done(Answer::Order(view)), is_stale } => {
                 Ok(answers::order(view, is_stale))
             }
-            Reply { outcome, .. } => outcome::tell(outcome),
+            Reply { outcome, .. } => outcome::tell(outcome, &self.handle),
         }
     }
 
@@ -146,9 +146,13 @@ impl Shop {
         (0..count).for_each(|n| self.before_answer(served.as_ref().map(|outcomes| &outcomes[n])));
         // A read changes nothing, so a time-out is reported as 503 ("nothing was done") instead of 504 ("outcome unknown").
         let of_read = |problem: Problem| {
-            if is_read && problem.code == Code::OutcomeUnknown { outcome::unavailable() } else { problem }
+            if is_read && problem.code == Code::OutcomeUnknown {
+                outcome::unavailable(&self.handle)
+            } else {
+                problem
+            }
         };
-        bulk::settle(served.ok_or_else(outcome::overloaded)?).map_err(of_read)
+        bulk::settle(served.ok_or_else(outcome::overloaded)?, &self.handle).map_err(of_read)
     }
 
     /// Runs a read of `/v1` within the limit for its cost.

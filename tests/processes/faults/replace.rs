@@ -5,7 +5,10 @@ use std::process::{Child, Output, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use kassa_testkit::{Plan, Process, ask, eventually, good, heavy_turn, kassa, output, run, scratch, spawn};
+use kassa_contract::status::Status;
+use kassa_testkit::{
+    Plan, Process, ask, eventually, good, heavy_turn, kassa, output, printed, run, scratch, spawn,
+};
 use serde_json::Value;
 
 const LOST: u16 = 2;
@@ -134,6 +137,33 @@ fn the_empty_pod_says_to_ask_another() {
     let ended = run(both.arg(format!("--url=http://127.0.0.1:{}", plan.operator(0))));
     ended.expect(0, "is whole again");
     assert!(!ended.said.contains("ask another pod"), "{ended:?}");
+}
+
+#[test]
+fn a_refill_that_stalls_is_explained_and_no_restore_is_advised() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 3, &["--set=cluster.shards=2"]);
+    let mut pods = plan.start_all();
+    pods[2].kill();
+    fs::remove_dir_all(plan.data(LOST)).unwrap();
+    // The pod dies as soon as the cluster has taken its new disk.
+    let mut command = plan.command(LOST);
+    command.env("KASSA_FAILPOINT", "start.recovered");
+    pods[2] = Process::start(command, plan.http(LOST));
+    pods[2].wait_line("`kassa replace --pod 2`");
+    let mut replace = Process::start(plan.operate(0, &["replace", "--pod=2"]), 0);
+    replace.wait_line("no further shard has arrived");
+    replace.wait_line("pod 2 does not answer");
+
+    eventually("a shard has dropped the lost replica", || {
+        let status: Status = serde_json::from_str(&good(plan.operator(0), "GET", "/status")).unwrap();
+        status.shards.iter().any(|shard| shard.module == "stock" && shard.replicas.len() == 2)
+    });
+    let (_, said) = printed(&mut plan.operate(0, &["status"]));
+    assert!(said.contains("pod 2 is being refilled") && !said.contains("kassa restore"), "{said}");
+
+    pods[2] = plan.start(LOST);
+    assert_eq!(replace.wait().0, Some(0));
 }
 
 #[test]

@@ -66,6 +66,7 @@ fn slow_and_well_again(ill: &[(u16, &str)]) {
         eventually("it leads nothing and stands aside", || led_by(&plan, SLOW) == 0 && is_aside(&plan));
         let (code, body) = ask(plan.http(SLOW), "POST", "/stock/add/0/1000000").unwrap();
         assert_eq!((code, field(&body, "code").as_str()), (503, "unavailable"), "{body}");
+        assert!(field(&body, "detail").starts_with("this pod"), "the majority is well: {body}");
         let probes = ["/readyz", "/healthz"].map(|probe| ask(plan.http(SLOW), "GET", probe).unwrap().0);
         assert_eq!(probes, [503, 200], "a load balancer must avoid the pod, and nothing must restart it");
         for pod in &mut pods {

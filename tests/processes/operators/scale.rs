@@ -1,7 +1,7 @@
 //! `kassa scale --wait` at a pod that leaves, what `kassa forget` advises meanwhile, and more pods than shards.
 
 use crate::operators::FEW_SHARDS;
-use kassa_testkit::{Plan, Process, eventually, good, kassa, output, scratch, told};
+use kassa_testkit::{Plan, Process, eventually, good, kassa, output, run, scratch, told};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -53,6 +53,8 @@ fn the_wait_turns_to_the_pods_that_stay_or_says_that_it_cannot() {
     let (code, said) = tunnelled.wait();
     assert!(code == Some(3) && said.concat().contains("the --url of a pod that stays"), "{said:?}");
 
+    direct.wait_line("pod 2 does not answer");
+    run(&mut plan.operate(0, &["scale", "3", "--wait", "--seconds=1"])).expect(3, "pod 2 does not answer");
     assert!(!direct.has_ended(), "{:?}", direct.lines());
     pods[2] = plan.start(2);
     pods[usize::from(LEAVING)] = {

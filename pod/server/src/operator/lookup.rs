@@ -162,7 +162,7 @@ async fn read_state(all: &Cluster, entity: Entity) -> Found {
     } else if let Outcome::Refused(Refusal::UserNotFound(id)) = read {
         (BTreeMap::new(), Some(format!("there is no customer \"{id}\"").into()))
     } else {
-        (BTreeMap::new(), outcome::tell(read).err().map(|problem| problem.detail))
+        (BTreeMap::new(), outcome::tell(read, &all.sources.handle).err().map(|problem| problem.detail))
     };
     Found { state, problem, ..Found::default() }
 }
@@ -199,5 +199,5 @@ async fn read_placed(all: &Cluster, locator: Locator) -> Result<Order, Problem> 
     let silent =
         || Problem::new(Code::Unavailable, "the order's shard did not answer in time: try again soon");
     let is_refused = matches!(read, Outcome::Refused(_));
-    Err(outcome::tell(read).err().filter(|_| is_refused).unwrap_or_else(silent))
+    Err(outcome::tell(read, &all.sources.handle).err().filter(|_| is_refused).unwrap_or_else(silent))
 }

@@ -127,13 +127,13 @@ async fn raise_level(State(all): All, Path(level): Path<String>) -> Result<Respo
 }
 
 /// Answers an operator's command. Each can be repeated as it is, without the idempotency key that shops need.
-fn tell(outcome: Outcome) -> Result<Response, Problem> {
+fn tell(outcome: Outcome, handle: &Handle) -> Result<Response, Problem> {
     if matches!(outcome, Outcome::Unknown) {
         let why = "the outcome was not known in time, perhaps because too few pods run: look at `kassa status`, and repeat the \
                    command, which takes effect only once";
         return Err(Problem::new(Code::OutcomeUnknown, why));
     }
-    outcome::tell(outcome)
+    outcome::tell(outcome, handle)
 }
 
 /// The outcome of an operator's command in one word, for the log.
@@ -203,7 +203,7 @@ async fn scale(
     }
     require_started(&handle)?;
     let request = Request::new(Op::Scale(scale), OpId(rand::random()));
-    let answer = tell(handle.ask(request, REQUEST_WAIT).await);
+    let answer = tell(handle.ask(request, REQUEST_WAIT).await, &handle);
     info!(
         pods = number,
         payment,
@@ -233,7 +233,7 @@ async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result
     let number = pod_of(&pod)?;
     require_started(&handle)?;
     let request = Request::new(Op::Forget(PodId(number)), OpId(rand::random()));
-    let answer = tell(handle.ask(request, REQUEST_WAIT).await);
+    let answer = tell(handle.ask(request, REQUEST_WAIT).await, &handle);
     info!(pod = number, answered = code_of(&answer), "an operator gave up a pod");
     answer
 }
@@ -242,7 +242,7 @@ async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result
 async fn replace(State(handle): State<Handle>, Path(pod): Path<String>) -> Result<Response, Problem> {
     let number = pod_of(&pod)?;
     require_started(&handle)?;
-    let answer = tell(replace_once_surveyed(&handle, PodId(number)).await);
+    let answer = tell(replace_once_surveyed(&handle, PodId(number)).await, &handle);
     info!(pod = number, answered = code_of(&answer), "an operator asked for a pod's disk to be replaced");
     answer
 }

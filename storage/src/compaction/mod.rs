@@ -158,6 +158,8 @@ impl Compactor {
         }
         if self.tree.runs(0) >= self.first_level_files {
             self.merge_first_level(room)?;
+        } else if self.merges.is_empty() && self.shape(room).must_free_space() {
+            self.tree.merge_file()?;
         }
         if let Some((first, last)) = self.garbage_file() {
             // fjall drops files only while nothing is being merged.

@@ -16,6 +16,8 @@ const RATIO_MIN: f64 = 0.4;
 /// A merge may use `1 / FREE_PARTS` of the free disk space. The pod's other two stores also merge, and all three keep
 /// growing.
 pub const FREE_PARTS: u64 = 4;
+/// A disk with less free space than this is short.
+const SHORT_BYTES: u64 = 1 << 30;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Level {
@@ -46,6 +48,12 @@ impl Shape {
     /// the upper levels small enough to merge.
     pub fn needs_file_merge(&self) -> bool {
         !self.fits() && (self.is_due(LAST) || self.bytes_above(LAST) > self.room)
+    }
+
+    /// Whether to merge single files although nothing is written, because the disk is short. That drops the records that
+    /// snapshots have replaced, and so makes room for the next snapshot.
+    pub fn must_free_space(&self) -> bool {
+        self.room < SHORT_BYTES / FREE_PARTS && !self.fits() && self.allows_file_merge()
     }
 
     /// Whether a single-file merge is possible now. Such a merge is short, so it may use twice the usual space budget.

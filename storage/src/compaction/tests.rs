@@ -253,6 +253,30 @@ fn an_abandoned_staged_copy_never_becomes_visible_and_leaves_the_disk() {
     assert_eq!(first_key_bytes(&store), [b'c'; 8]);
 }
 
+/// The replaced records share their file with other shards, so only a merge can drop them.
+#[test]
+fn an_idle_store_on_a_short_disk_drops_what_a_staged_copy_has_replaced() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut compactor) = open_by_hand(directory.path());
+    let flush_to = |number, level| {
+        flush(&store, number);
+        compactor.tree.merge(0, 1, None).unwrap();
+        compactor.tree.move_run(1, level).unwrap();
+    };
+    // fjall itself moves a store's first file to the last level.
+    flush(&store, 0);
+    flush_to(1, LAST);
+    compactor.tree.merge(LAST, LAST, None).unwrap();
+    stage(&store, b'a');
+    flush_to(2, LAST - 1);
+    store.commit_and_switch([], &[0]).unwrap();
+    add_run(&store, &compactor, 1, b"new");
+    let room = store.records.disk_space() * 3 / 4;
+    compactor.step(room).unwrap();
+    assert_eq!(in_any_generation(&store), 9);
+    assert_eq!(counts(&store), [9, 3 * KEYS, 3 * KEYS]);
+}
+
 /// Releases up to 0.10.0 clear a shard by taking its next generation.
 #[test]
 fn an_earlier_release_does_not_clear_its_way_to_an_abandoned_copy() {

@@ -65,7 +65,7 @@ pub fn draw(scenario: &mut Scenario, mut rng: ChaCha8Rng) {
         rates: rates(pods, &mut rng),
         splits_rounds: rng.random_bool(0.5),
         are_pods_small: rng.random_bool(0.5),
-        absent: Some(rng.random_range(0..pods)).filter(|_| rng.random_bool(0.5)),
+        absent: absent(pods, &mut rng),
     };
     if !conditions.rates.is_empty() {
         scenario.backlog_bytes_max = Some(BACKLOG_BYTES_MAX);
@@ -83,6 +83,12 @@ pub fn draw(scenario: &mut Scenario, mut rng: ChaCha8Rng) {
         scenario.proxy_timeout_us = scenario.proxy_timeout_us.max(NGINX_TIMEOUT_US);
     }
     scenario.conditions = conditions;
+}
+
+/// In half of the seeds, a pod stays away.
+fn absent(pods: usize, rng: &mut ChaCha8Rng) -> Option<usize> {
+    let pod = rng.random_range(0..pods);
+    rng.random_bool(0.5).then_some(pod)
 }
 
 /// In half of the seeds, all pods are near. Otherwise all are far apart, or one is far from the rest, or each pair differs.

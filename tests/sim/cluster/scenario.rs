@@ -121,6 +121,14 @@ pub struct Scenario {
 }
 
 /// Draws `other` in one seed of six.
+fn draw_delay(rng: &mut ChaCha8Rng) -> Delay {
+    match rng.random_range(0..6) {
+        0 => Delay { base_us: 5_000, jitter_us: 20_000 },
+        1 => Delay { base_us: 100, jitter_us: 20_000 },
+        _ => Delay { base_us: 50, jitter_us: 400 },
+    }
+}
+
 fn pick(rng: &mut ChaCha8Rng, usual: Replication, other: Replication) -> Replication {
     if rng.random_ratio(1, 6) { other } else { usual }
 }
@@ -213,11 +221,7 @@ impl Scenario {
 
     pub fn of(rng: &mut ChaCha8Rng) -> Self {
         let pods = if rng.random_ratio(1, 5) { 5 } else { 3 };
-        let delay = match rng.random_range(0..6) {
-            0 => Delay { base_us: 5_000, jitter_us: 20_000 },
-            1 => Delay { base_us: 100, jitter_us: 20_000 },
-            _ => Delay { base_us: 50, jitter_us: 400 },
-        };
+        let delay = draw_delay(rng);
         let batch = if rng.random_bool(0.5) { rng.random_range(2..8) } else { 0 };
         // `apart` is a separate random stream, so that its draws do not shift those of `rng`.
         let mut apart = rng.clone();

@@ -312,12 +312,7 @@ impl Node {
             Relay { to, .. } => out.send_before_sync(to, message),
             Ping { sent, waits, duty } => {
                 self.detector.handle_ping(now, from, waits, duty);
-                // A marker measures the link alone. Any other ping measures the disk too.
-                if is_marker(sent) {
-                    out.send_before_sync(from, Pong(sent))
-                } else {
-                    out.send_after_sync(from, Pong(sent))
-                }
+                answer_ping(from, sent, out);
             }
             Pong(sent) if is_marker(sent) => {
                 out.window(from).into_iter().for_each(|it| it.handle_answer(now, sent))
@@ -451,4 +446,13 @@ impl Node {
 
 fn shards_wakeup(shards: &Shards, refills: &Refills) -> Time {
     shards.next_wakeup().min(refills.next_wakeup(shards))
+}
+
+/// A marker measures the link alone. Any other ping measures the disk too.
+fn answer_ping(from: PodId, sent: Time, out: &mut RoundBuffer) {
+    if is_marker(sent) {
+        out.send_before_sync(from, Message::Pong(sent));
+    } else {
+        out.send_after_sync(from, Message::Pong(sent));
+    }
 }

@@ -234,7 +234,6 @@ fn a_thin_link_carries_each_byte_about_once() {
     for scenario in [from_the_log, steady()] {
         let (sent_bytes, took_us) = catch_up(&scenario, RATE);
         let (needed_bytes, _) = catch_up(&scenario, 1_000 * RATE);
-        println!("{sent_bytes} bytes in {took_us} µs, where a fast link carries {needed_bytes}");
         assert!(needed_bytes > BACKLOG_BYTES_MAX, "the pod has missed more than a queue holds");
         assert!(2 * sent_bytes < 3 * needed_bytes, "{sent_bytes} bytes for {needed_bytes}");
         assert!(took_us < 2 * sent_bytes as u64 * SECOND_US / RATE, "the link is idle");

@@ -16,12 +16,14 @@ use crate::router::{Router, RouterEnv};
 use crate::shards::Shards;
 use crate::wal::{RollbackCheck, Wal};
 use crate::{Bundles, Input, Round};
+use bulk::{Senders, Turns};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard, ShardNo};
 use kassa_protocols::paxos;
 use kassa_protocols::time::Time;
 use kassa_shop::cluster::Command;
+use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
 /// One pod.
@@ -57,7 +59,7 @@ impl Node {
             Input::Gone { client } => self.router.handle_gone(client),
             Input::Frame { from, messages } => {
                 for message in messages {
-                    if let Some(message) = self.hold_bulk_request(from, message) {
+                    if let Some(message) = bulk::hold_request(from, message, &mut self.out) {
                         self.handle_message(now, from, message);
                     }
                 }
@@ -205,6 +207,23 @@ impl Node {
     fn place<R>(&mut self, step: impl FnOnce(&mut Reconciler, &mut Replicas, &FailureDetector) -> R) -> R {
         let Self { shards, disks, router, wal, out, reconciler, detector, .. } = self;
         step(reconciler, &mut Replicas { shards, disks, routes: router.routes_mut(), wal, out }, detector)
+    }
+
+    /// Sends each peer the data that has waited for room on its link.
+    fn send_bulk(&mut self, now: Time) {
+        let peers: SmallVec<PodId, 8> = self.out.windows().keys().copied().collect();
+        for peer in peers {
+            let mut turns = Turns::new(peer, &self.config.limits);
+            while let Some(request) = turns.take(now, &mut self.senders()) {
+                self.handle_message(now, peer, request);
+                self.run_to_rest(now);
+            }
+        }
+    }
+
+    const fn senders(&mut self) -> Senders<'_> {
+        let Self { shards, sending, detector, out, .. } = self;
+        Senders { shards, sending, detector, out }
     }
 
     fn receive<R>(&mut self, step: impl FnOnce(&mut Receiving, &mut Receiver) -> R) -> R {

@@ -47,7 +47,6 @@ fn a_link_stays_busy_and_its_queue_short() {
         let (used_percent, queue_ms) = fill(senders, mbit * MBIT, |_| round_trip_ms);
         let case =
             format!("{senders} at {mbit} Mbit/s and {round_trip_ms} ms: {used_percent} %, {queue_ms} ms");
-        println!("{case}");
         assert!(used_percent >= 80 && queue_ms < 250 + round_trip_ms, "{case}");
     }
 }

@@ -71,10 +71,12 @@ fn a_distant_pod_hands_over_before_it_stops() {
     let mut one_far = all_far.clone();
     (one_far.round_trips_us[1][2], one_far.round_trips_us[2][1]) = (0, 0);
     for conditions in [all_far, one_far] {
-        let mut world = world(Scenario { conditions, operations: 400, ..steady() }, 1);
+        // Many clients, so that each shard has entries on their way to the successor all the time.
+        let busy = Scenario { conditions, clients: 40, operations: 50_000, shards: 2, ..steady() };
+        let mut world = world(busy, 1);
         run(&mut world, 10 * SECOND_US);
-        // Pod 1 stays as the only other pod that may lead.
-        world.input(2, Input::Drain(true));
+        // Pod 0 stays as the only pod that may lead.
+        world.input(2, Input::HandOver);
         world.input(1, Input::HandOver);
         let by_us = world.now_us + SECOND_US + 6 * ROUND_TRIP_US_MAX;
         run(&mut world, 10_000);
@@ -199,6 +201,19 @@ fn peaks_while_behind(world: &mut World) -> (usize, usize) {
 }
 
 #[test]
+fn a_connected_pod_that_falls_behind_needs_no_snapshot() {
+    let mut world = returning_to_a_busy_shop(100 * RATE);
+    run(&mut world, 2 * SECOND_US);
+    let copies = world.counts.copies;
+    world.net.conditions.rates[AWAY] = Some(RATE / 4);
+    run(&mut world, SECOND_US);
+    world.net.conditions.rates.clear();
+    run(&mut world, 5 * SECOND_US);
+    recovery_us(&mut world, 5 * SECOND_US);
+    assert_eq!(world.counts.copies, copies);
+}
+
+#[test]
 fn a_leader_keeps_a_bounded_log_for_a_pod_that_cannot_keep_up() {
     let mut world = returning_to_a_busy_shop(100 * RATE);
     run(&mut world, 2 * SECOND_US);
@@ -213,7 +228,10 @@ fn a_snapshot_that_cannot_keep_up_takes_bounded_memory() {
     let by_us = world.now_us + 30 * SECOND_US;
     until(&mut world, by_us, |world| catch_up_bytes(world).1 > 2_000).expect("nothing spins");
     let ((_, walks), (_, walks_max)) = (peaks_while_behind(&mut world), catch_up_bytes_max(&world.scenario));
-    assert!(2 * walks > walks_max, "{walks} bytes are far from the limit");
+    assert!(
+        (walks_max / 2..=walks_max).contains(&walks),
+        "{walks} bytes are far from the limit, or above it"
+    );
 }
 
 /// The bytes that a pod gets until it has caught up over a link of this rate, and the time that it takes.

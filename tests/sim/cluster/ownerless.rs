@@ -59,6 +59,21 @@ impl Shop {
     }
 }
 
+/// No replica of the carts can repair the survivor's, so only the snapshot can tell it of the checkout.
+#[test]
+fn a_replica_shows_a_checkout_that_it_has_got_by_a_snapshot() {
+    let mut shop = Shop::new(Commit::Reserve);
+    shop.steps.kill(shop.survivor);
+    shop.steps.done(shop.owner, Op::Checkout(shop.orders[0].clone()));
+    // So many entries push the checkout out of the log.
+    (0..400).for_each(|_| _ = shop.steps.done(shop.owner, Op::CreateUser));
+    shop.steps.loses = Box::new(steps::orders);
+    shop.steps.restart(shop.survivor);
+    shop.steps.run(3_000);
+    shop.kill_others();
+    assert_eq!(shop.shown(shop.find(0)), Ok((true, 2, true)));
+}
+
 #[test]
 fn a_replica_that_has_accepted_a_charge_says_nothing_of_the_order() {
     for commit in [Commit::Reserve, Commit::Blocking] {

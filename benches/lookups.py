@@ -23,6 +23,7 @@ from pathlib import Path
 
 import latency
 from cluster import PODS, Cluster, ask, start
+from distance import Network
 
 HERE = Path(__file__).resolve().parent
 RELEASE = "72d63d33"
@@ -134,11 +135,11 @@ class Bench:
             self.compare("one item", purchases_beside_lookups=of_one_item)
 
     def zones(self) -> None:
-        network = latency.start_relays()
+        network = Network(latency.PORT)
         with contextlib.ExitStack() as ends:
-            latency.start_pods(ends, self.kassa, "spread")
+            latency.start_pods(ends, network, self.kassa, "spread")
             stock(latency.PORT)
-            network.one_way_s = 0.001
+            network.round_trip_ms = 2
             lookups, find = (self.wrk(kind, 256, latency.PORT) for kind in ("item", "find"))
             self.compare("2 ms between pods", lookups=lookups, find=find)
 

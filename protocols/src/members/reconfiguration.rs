@@ -27,7 +27,7 @@ pub struct Reconfiguration<'a> {
     pub presence: &'a dyn Fn(Member) -> Presence,
     /// Whether a new replica has all the shard's data, including the newest membership.
     pub has_caught_up: &'a dyn Fn(Member) -> bool,
-    /// Whether a member that leaves cannot wait for absent members to return.
+    /// Whether the change cannot wait for absent members to return.
     pub is_urgent: bool,
     pub may_begin_joint: bool,
 }
@@ -208,12 +208,11 @@ impl Reconfiguration<'_> {
         (is_only_absentee || members.is_quorum(is_present)).then_some(next)
     }
 
-    /// Adds the successor of a member that cannot wait. The successor's vote is needed at once, as that of the leaving
-    /// member is now.
+    /// Adds a member in an urgent change. Its vote is needed at once, as that of each present member is now.
     pub(crate) fn with_successor(&self, members: &Members) -> Option<Members> {
         let successor = self.missing(members).find(|&member| (self.has_caught_up)(member))?;
         let is_steady = members.is_quorum(|member| self.is_present(member)) && !self.any_lags(members);
-        (self.is_urgent && is_steady && members.len() == self.wanted.len()).then(|| members.with(successor))
+        (self.is_urgent && is_steady && members.len() <= self.wanted.len()).then(|| members.with(successor))
     }
 
     fn staying(&self, members: &Members) -> impl Iterator<Item = Member> {

@@ -71,10 +71,11 @@ fn a_distant_pod_hands_over_before_it_stops() {
     let mut one_far = all_far.clone();
     (one_far.round_trips_us[1][2], one_far.round_trips_us[2][1]) = (0, 0);
     for conditions in [all_far, one_far] {
-        // Many clients, so that each shard has entries on their way to the successor all the time.
-        let busy = Scenario { conditions, clients: 40, operations: 50_000, shards: 2, ..steady() };
-        let mut world = world(busy, 1);
-        run(&mut world, 10 * SECOND_US);
+        let mut world = world(Scenario { conditions, operations: 50_000, shards: 1, ..steady() }, 1);
+        run(&mut world, 3 * SECOND_US);
+        // The clients stay at the other pods, so entries are on their way to pod 0 all the time.
+        world.pods[0].is_closed = true;
+        run(&mut world, 3 * SECOND_US);
         // Pod 0 stays as the only pod that may lead.
         world.input(2, Input::HandOver);
         world.input(1, Input::HandOver);

@@ -125,12 +125,15 @@ pub trait Replicated: Snapshots {
         let is_awaited =
             |member: Member| !members.contains(member) && rules.next_to_refill.contains(&member.pod);
         let may_resize = self.shard() == Shard::CLUSTER && !wanted.iter().any(is_awaited);
+        // A member that waits with an empty disk cannot return before the refill ends, and the refill may need this change.
+        let has_waiting_member = rules.next_to_refill.iter().any(|&pod| members.has_pod(pod));
         let reconfiguration = Reconfiguration {
             wanted,
             leader: replica.member(),
             presence: &presence,
             has_caught_up: &|member| has_log(member.pod) && is_ready(member),
-            is_urgent: rules.leaving.iter().any(|&pod| members.has_pod(pod) && !wanted.has_pod(pod)),
+            is_urgent: has_waiting_member
+                || rules.leaving.iter().any(|&pod| members.has_pod(pod) && !wanted.has_pod(pod)),
             may_begin_joint: rules.knows_joint && (members.len() == wanted.len() || may_resize),
         };
         reconfiguration.next(members)

@@ -1,6 +1,7 @@
 //! Situations with zones that random runs rarely reach.
 
 use crate::adapter::{Message, Outcome, Status};
+use crate::conditions::Conditions;
 use crate::faults::{Fault, Kind};
 use crate::run::{lead, until};
 use crate::scenario::{Commit, Replication, Scenario};
@@ -32,11 +33,14 @@ pub(super) fn in_zones(zones: &[u8], formed: usize) -> Scenario {
 
 /// A cluster under load that has just been told to grow from three pods to these zones.
 fn growing(zones: &[u8], seed: u64) -> World {
-    let size = pod_id(zones.len()).0;
+    grow(in_zones(zones, 3), seed)
+}
+
+fn grow(scenario: Scenario, seed: u64) -> World {
+    let size = pod_id(scenario.pods).0;
     let grows = Fault { at_us: 1_000_000, for_us: 0, kind: Kind::Scale(size.into()) };
-    let mut world =
-        World::with_faults(in_zones(zones, 3), vec![grows], ChaCha8Rng::seed_from_u64(seed), talks());
-    world.weather.settles_by(u64::MAX);
+    let mut world = World::with_faults(scenario, vec![grows], ChaCha8Rng::seed_from_u64(seed), talks());
+    world.weather.settles_by(u64::MAX / 2);
     world.comes_to(|world| world.size.is_some());
     world.done(0, Op::Scale(size.into())).expect("the fault may have asked a pod that does not run");
     world
@@ -106,6 +110,28 @@ fn a_refill_does_not_wait_for_a_new_vote() {
     world.scenario.zones[3] = Some(0);
     world.kill(3, false, 0);
     assert!(world.comes_to(|world| world.is_whole(2)), "pod 2 waits for pod 1");
+}
+
+/// Pod 3 is yet to get its vote, which takes a change of members. Pod 1 is replaced only after pod 3's refill.
+#[test]
+fn a_refill_does_not_wait_for_a_member_that_waits_for_it() {
+    // Pod 3 is far away, so the plan gives it a shard before it has caught up with the cluster group.
+    let mut conditions = Conditions::at_distance(4, 0);
+    (0..3).for_each(|pod| {
+        (conditions.round_trips_us[pod][3], conditions.round_trips_us[3][pod]) = (300_000, 300_000)
+    });
+    let mut world = grow(Scenario { zones: Vec::new(), conditions, ..in_zones(&[0; 4], 3) }, 0);
+    let has_a_shard =
+        |world: &World| world.pods[0].node().is_some_and(|it| it.shards().plan().holds(pod_id(3)));
+    until(&mut world, 5_000_000, has_a_shard).expect("nothing spins");
+    world.destroy_disk(1, 8_000_000);
+    world.destroy_disk(3, 0);
+    assert!(
+        world.comes_to(|world| !world.pods[3].is_lost()) && world.pods[1].is_lost(),
+        "pod 3 is replaced first"
+    );
+    world.comes_to(|world| !world.pods[1].is_lost());
+    assert!(world.comes_to(|world| world.is_whole(1) && world.is_whole(3)), "each pod waits for the other");
 }
 
 /// Five voters are wanted, but pod 4 is down. Pod 3 must not get its vote alone, or two of four voters would be in one zone.

@@ -235,26 +235,35 @@ fn a_snapshot_that_cannot_keep_up_takes_bounded_memory() {
     );
 }
 
-/// The bytes that a pod gets until it has caught up over a link of this rate, and the time that it takes.
-fn catch_up(scenario: &Scenario, rate: u64) -> (usize, u64) {
+/// What a pod gets until it has caught up.
+#[derive(Debug)]
+struct CatchUp {
+    /// All bytes. They include heartbeats, which take a large part of a thin link.
+    bytes: usize,
+    data_bytes: usize,
+    took_us: u64,
+}
+
+fn catch_up(scenario: &Scenario, rate: u64) -> CatchUp {
     let mut world =
         after_an_absence(Scenario { backlog_bytes_max: Some(BACKLOG_BYTES_MAX), ..scenario.clone() });
     world.net.conditions.rates = vec![None, None, Some(rate)];
-    let (before, overflows) = (world.net.sent_bytes[AWAY], world.counts.overflows);
+    (world.net.sent_bytes[AWAY], world.net.data_bytes[AWAY]) = (0, 0);
+    let overflows = world.counts.overflows;
     world.start(AWAY);
     let took_us = recovery_us(&mut world, 100 * SECOND_US);
     assert_eq!(world.counts.overflows, overflows, "no link is cut for its full queue");
-    (world.net.sent_bytes[AWAY] - before, took_us)
+    CatchUp { bytes: world.net.sent_bytes[AWAY], data_bytes: world.net.data_bytes[AWAY], took_us }
 }
 
 #[test]
 fn a_thin_link_carries_each_byte_about_once() {
     let from_the_log = Scenario { history_bytes_max: 4 * LONG_HISTORY, log_bytes_max: LONG_LOG, ..steady() };
     for scenario in [from_the_log, steady()] {
-        let (sent_bytes, took_us) = catch_up(&scenario, RATE);
-        let (needed_bytes, _) = catch_up(&scenario, 1_000 * RATE);
-        assert!(needed_bytes > BACKLOG_BYTES_MAX, "the pod has missed more than a queue holds");
-        assert!(2 * sent_bytes < 3 * needed_bytes, "{sent_bytes} bytes for {needed_bytes}");
-        assert!(took_us < 2 * sent_bytes as u64 * SECOND_US / RATE, "the link is idle");
+        let (thin, fast) = (catch_up(&scenario, RATE), catch_up(&scenario, 1_000 * RATE));
+        assert!(fast.bytes > BACKLOG_BYTES_MAX, "the pod has missed more than a queue holds");
+        assert!(4 * thin.data_bytes < 5 * fast.data_bytes, "data is repeated: {thin:?}, {fast:?}");
+        assert!(thin.bytes < 2 * fast.bytes, "{thin:?}, {fast:?}");
+        assert!(thin.took_us < 2 * thin.bytes as u64 * SECOND_US / RATE, "the link is idle");
     }
 }

@@ -55,6 +55,8 @@ pub struct Net {
     pub conditions: Conditions,
     /// The encoded size of the frames that were sent to each pod. It is counted only if `backlog_bytes_max` is set.
     pub sent_bytes: Vec<usize>,
+    /// The same for entries, records and carts alone, without the messages around them.
+    pub data_bytes: Vec<usize>,
 }
 
 /// The result of sending a frame.
@@ -83,7 +85,14 @@ impl Net {
             delay,
         };
         let links = (0..pods * pods).map(|_| link()).collect();
-        Self { pods, links, backlog_bytes_max, conditions, sent_bytes: vec![0; pods] }
+        Self {
+            pods,
+            links,
+            backlog_bytes_max,
+            conditions,
+            sent_bytes: vec![0; pods],
+            data_bytes: vec![0; pods],
+        }
     }
 
     pub fn pairs(&self) -> impl Iterator<Item = Pair> + use<> {
@@ -98,6 +107,7 @@ impl Net {
     pub fn send(&mut self, now_us: u64, rng: &mut ChaCha8Rng, pair: Pair, frame: Vec<Message>) -> Sent {
         let bytes = self.backlog_bytes_max.map_or(0, |_| encoded_bytes(&frame));
         let bytes_max = self.backlog_bytes_max.unwrap_or(usize::MAX);
+        let data_bytes: usize = frame.iter().map(|message| message.data().1).sum();
         let link = self.link(pair);
         if !link.up {
             return Sent::Lost;
@@ -109,6 +119,7 @@ impl Net {
         link.queue.push_back((bytes, frame));
         let (is_cut, ticket) = (link.cut, Ticket(link.ticket));
         self.sent_bytes[pair.to] += bytes;
+        self.data_bytes[pair.to] += data_bytes;
         if is_cut { Sent::Held } else { Sent::Due(self.next_due(now_us, rng, pair, bytes), ticket) }
     }
 

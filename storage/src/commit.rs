@@ -33,9 +33,7 @@ impl Store {
     ) -> Result<(), CommitError> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let generations = self.generations.get();
-        // Writing the generations again makes compaction drop the garbage.
-        let record = std::mem::take(&mut state.has_leftovers).then(|| generations.encode());
-        self.commit_full_keys(&mut state, with_full_keys(changes, &generations, record.as_deref()), sync)
+        self.commit_full_keys(&mut state, with_full_keys(changes, &generations, None), sync)
     }
 
     /// Begins an empty staged copy of `shard`, unless the shard has one. It is read, written and cleared under the number

@@ -112,20 +112,6 @@ impl Generations {
             .iter()
             .all(|&number| !(first..=last).contains(&self.prefix(number)))
     }
-
-    /// Whether an earlier process has left a staged copy behind. This reads one key of each shard.
-    pub fn has_leftovers(&self, records: &Keyspace) -> fjall::Result<bool> {
-        let mut from = Vec::new();
-        while let Some(record) = records.range(&from[..]..).next() {
-            let Some(found) = Prefix::of(&record.key()?) else { break };
-            let current = self.prefix(found.shard);
-            if found > current {
-                return Ok(true);
-            }
-            from = current.next_generation().encode().into();
-        }
-        Ok(false)
-    }
 }
 
 /// The generations as far as they are synced to disk. If compaction dropped records for an unsynced clearing, a crash could

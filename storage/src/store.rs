@@ -131,8 +131,6 @@ pub struct State {
     pub commit: u64,
     pub previous_seqno: u64,
     pub failed: bool,
-    /// Whether an earlier process has left a staged copy behind, and compaction has not been told.
-    pub has_leftovers: bool,
 }
 
 impl Store {
@@ -197,7 +195,6 @@ impl Inspected {
         let read = |source| OpenError::Read { dir: dir.to_owned(), source };
         let header = read_newest(&records, marker, &inventory).map_err(read)?;
         generations.set(Generations::read(&records).map_err(read)?);
-        let has_leftovers = generations.get().has_leftovers(&records).map_err(|error| read(error.into()))?;
         if filter.is_none() {
             // Delete any unusable saved Bloom filter, which could look valid at a later start. Writing the marker file
             // below syncs the directory, and so makes the deletion durable.
@@ -218,8 +215,7 @@ impl Inspected {
             || compaction::start(dir, (&db, &records), generations.clone(), replaced, files, on_fault);
         let compaction = options.compacts.then(compact).transpose().map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
-        let state =
-            State { commit: header.commit, previous_seqno: inventory.seqno, failed: false, has_leftovers };
+        let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
         Ok(Store {
             watchdog,

@@ -248,7 +248,6 @@ fn an_abandoned_staged_copy_never_becomes_visible_and_leaves_the_disk() {
     drop((compactor, store));
 
     let store = Store::open(directory.path(), Options::default()).unwrap();
-    store.commit([], true).unwrap();
     wait_until("the abandoned records are dropped", || in_any_generation(&store) == 8);
     assert_eq!(first_key_bytes(&store), [b'c'; 8]);
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures lookups of items, merged calls of the clients, and purchases in bulk, each in turns with what it is compared with.
+"""Measures lookups of items and merged calls of the clients, each in turns with what it is compared with.
 
-Needs nginx, wrk and etcd, and what `clients/check.sh` installs. `tests/upgrade/build.sh 72d63d33` builds the release.
+Needs nginx, wrk and etcd, and what `clients/check.sh` installs.
 """
 
 import argparse
@@ -16,7 +16,7 @@ import tempfile
 import threading
 import time
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,7 +26,6 @@ from cluster import PODS, Cluster, ask, start
 from distance import Network
 
 HERE = Path(__file__).resolve().parent
-RELEASE = "72d63d33"
 PORT = 23000
 ITEMS = 1_000
 ROWS = 125
@@ -81,7 +80,6 @@ def leads_all_shards(port_of_pod_0: int) -> bool:
 @dataclass
 class Bench:
     kassa: str
-    released: str
     rounds: int
     seconds: int
 
@@ -108,16 +106,16 @@ class Bench:
             print("|", " | ".join(cells), "|", flush=True)
 
     @contextlib.contextmanager
-    def shop(self, program: str, port: int = PORT) -> Iterator[Cluster]:
-        with start(program, port) as cluster:
+    def shop(self) -> Iterator[Cluster]:
+        with start(self.kassa, PORT) as cluster:
             stock(cluster.port)
             yield cluster
 
     def lookups(self) -> None:
-        with self.shop(self.kassa) as cluster, self.shop(self.released, PORT + 400) as released:
-            front, old = cluster.port - 100, released.port - 100
+        with self.shop() as cluster:
+            front = cluster.port - 100
             self.compare("256 clients", lookups=self.wrk("item", 256, front), find=self.wrk("find", 256, front))
-            self.compare("lists of 48", lists=self.wrk("list48", 64, front), release=self.wrk("list48", 64, old))
+            self.compare("lists of 48", lists=self.wrk("list48", 64, front))
             self.compare("1,000 clients", lookups=self.wrk("item", 1000, front))
             feed = self.wrk("feed", 8, front)
             self.compare(
@@ -127,7 +125,7 @@ class Bench:
             )
 
     def sales(self) -> None:
-        with self.shop(self.kassa) as cluster:
+        with self.shop() as cluster:
             front = cluster.port - 100
             buyers = self.wrk("purchase", 64, front)
             self.compare("64 buyers", alone=buyers, purchases_beside_lookups=at_once(buyers, self.wrk("item", 256, front)))
@@ -150,7 +148,7 @@ class Bench:
         """
 
         def while_hanging() -> list[Figures]:
-            with self.shop(self.kassa) as cluster:
+            with self.shop() as cluster:
                 healthy = cluster.port + 1
                 wait_until("pod 0 leads", lambda: leads_all_shards(cluster.port + 100))
                 threading.Timer(0.5, os.kill, (cluster.pid(0), signal.SIGSTOP)).start()
@@ -162,48 +160,28 @@ class Bench:
         self.compare("the leader hangs", lookups_beside_purchases=while_hanging)
 
     def memory(self) -> None:
-        with self.shop(self.kassa) as cluster:
+        with self.shop() as cluster:
             self.compare("1,000 clients, 128 ids", lists=self.wrk("list128", 1000, cluster.port - 100))
             print(f"| the largest pod | {max(map(cluster.peak_kib, range(PODS))) >> 10} MiB |")
 
-    def bulk(self) -> None:
-        def purchases(cluster: Cluster) -> Load:
-            flags = ["--orders=purchases", "--clients=256", "--merge=128", f"--seconds={self.seconds}", "--json"]
-
-            def load() -> Figures:
-                report = json.loads(cluster.run("bench", *flags, port=-100, KASSA_ALLOW_TEST_DATA="true"))
-                times = report["latency_ms"]
-                return Figures(report["committed_per_second"], report["errors_total"], times["p50"], times["p99"], times["max"])
-
-            return load
-
-        with self.shop(self.kassa) as cluster, self.shop(self.released, PORT + 400) as released:
-            self.compare("256 clients in bulk", purchases=purchases(cluster), release=purchases(released))
-
     def clients(self) -> None:
         project = HERE.parent
-        with self.shop(self.kassa) as cluster, tempfile.TemporaryDirectory() as folder:
-            archive = subprocess.check_output(["git", "archive", RELEASE, "clients"], cwd=project)
-            subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-            for step in (["ci"], ["run", "build"]):
-                subprocess.run(["npm", "--silent", *step], cwd=f"{folder}/clients/typescript", check=True)
-            arguments = [f"http://127.0.0.1:{cluster.port - 100}", self.seconds]
-            node = ["node", HERE / "clients/purchases.mjs", *arguments]
-            self.compare(
-                "one Node process",
-                merged=lambda: figures_of(run_json(*node, "--merge")),
-                release=lambda: figures_of(run_json(*node, CLIENT=f"{folder}/clients/typescript")),
-            )
-            python = [project / "target/venv/bin/python", HERE / "clients/purchases.py", *arguments]
-            self.compare(
-                "one Python process",
-                merged=lambda: figures_of(run_json(*python, "--merge", PYTHONPATH=project / "clients/python/src")),
-                release=lambda: figures_of(run_json(*python, PYTHONPATH=f"{folder}/clients/python/src")),
-            )
+        programs = {
+            "one Node process": ["node", HERE / "clients/purchases.mjs"],
+            "one Python process": [project / "target/venv/bin/python", HERE / "clients/purchases.py"],
+        }
+        with self.shop() as cluster:
+
+            def purchases(program: Sequence[object], *flags: str) -> Load:
+                command = [*program, f"http://127.0.0.1:{cluster.port - 100}", self.seconds, *flags]
+                return lambda: figures_of(run_json(*command, PYTHONPATH=project / "clients/python/src"))
+
+            for title, program in programs.items():
+                self.compare(title, merged=purchases(program, "--merge"), single=purchases(program))
 
     def etcd(self) -> None:
         """Both systems are asked at their leader, without nginx, for one key."""
-        with self.shop(self.kassa) as cluster, start_etcd(PORT + 400) as leader:
+        with self.shop() as cluster, start_etcd(PORT + 400) as leader:
             self.compare("one key", lookups=self.wrk("item", 256, cluster.port, items=1), etcd=self.wrk("etcd", 256, leader))
 
 
@@ -233,10 +211,9 @@ def start_etcd(first_port: int) -> Iterator[int]:
 
 
 def main() -> None:
-    cases = ["lookups", "sales", "zones", "hung_leader", "memory", "bulk", "clients", "etcd"]
+    cases = ["lookups", "sales", "zones", "hung_leader", "memory", "clients", "etcd"]
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kassa", type=os.path.abspath, help="the program to measure")
-    parser.add_argument("released", type=os.path.abspath, help=f"the program of {RELEASE}")
     parser.add_argument("--only", nargs="+", choices=cases, default=cases, help="measure only these")
     parser.add_argument("--rounds", type=int, default=10, help="of each load [10]")
     parser.add_argument("--seconds", type=int, default=2, help="of each run [2]")
@@ -244,7 +221,7 @@ def main() -> None:
     os.environ["PATH"] += ":/usr/sbin"
     # wrk needs a file for each of its clients.
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    bench = Bench(arguments.kassa, arguments.released, arguments.rounds, arguments.seconds)
+    bench = Bench(arguments.kassa, arguments.rounds, arguments.seconds)
     print("| case | load | good answers a second | median, ms | p99, ms | slowest, ms | failed |", "|---" * 7 + "|", sep="\n")
     for case in arguments.only:
         getattr(bench, case)()

@@ -1,11 +1,9 @@
 // Purchases a second of one Node process that keeps 256 `placeOrder` calls going.
 //   node purchases.mjs URL SECONDS [--merge]
-// CLIENT may name the folder of another built client, such as a release's.
 
 import { randomUUID } from "node:crypto";
-import { resolve } from "node:path";
-import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
+import { Kassa } from "../../clients/typescript/dist/index.js";
 
 const BUYERS = 256;
 const ITEMS = 1024;
@@ -18,8 +16,6 @@ if (positionals.length !== 2 || !(seconds > 0)) {
   console.error("usage: purchases.mjs URL SECONDS [--merge]");
   process.exit(2);
 }
-const folder = process.env.CLIENT || resolve(import.meta.dirname, "../../clients/typescript");
-const { Kassa } = await import(pathToFileURL(resolve(folder, "dist/index.js")));
 const kassa = new Kassa({ url, token: process.env.KASSA_TOKEN, merge: values.merge });
 
 const run = randomUUID().slice(0, 8);

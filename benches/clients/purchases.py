@@ -56,8 +56,7 @@ async def main() -> None:
     parser.add_argument("--merge", action="store_true")
     arguments = parser.parse_args()
     run = uuid4().hex[:8]
-    # The client of 0.4.0 does not know the option.
-    async with AsyncKassa(arguments.url, merge=True) if arguments.merge else AsyncKassa(arguments.url) as kassa:
+    async with AsyncKassa(arguments.url, merge=arguments.merge) as kassa:
         await stock(kassa, run)
         print(json.dumps(await measure(kassa, run, arguments.seconds)))
 

@@ -75,12 +75,14 @@ def summary(times_us):
 
 class Kassa(System):
     orders = "purchases"
+    config = ""
 
     def program(self):
         return args.kassa
 
     def start(self):
-        self.serve(self.program(), "up", "--http-port", self.port + 100, "--nginx", self.port)
+        (self.folder / "kassa.toml").write_text(self.config)
+        self.serve(self.program(), "up", "--http-port", self.port + 100, "--nginx", self.port, "--config", "kassa.toml")
         self.wait_until(lambda: "is ready" in (self.folder / "log").read_text())
 
     def load(self, clients, items, *more):
@@ -97,15 +99,6 @@ class Holds(Kassa):
     orders = "holds"
 
 
-class Released(Kassa):
-    """Four requests, since 0.1.0 has only carts. The latency is that of the checkout."""
-
-    orders = "live"
-
-    def program(self):
-        return args.released
-
-
 class NoNginx(Kassa):
     """Clients ask the pod that leads, as those of the other systems do."""
 
@@ -118,6 +111,16 @@ class Bulk(Kassa):
 
     def load(self, clients, items):
         return super().load(clients, items, "--merge", 128)
+
+
+class OneShard(Kassa):
+    """Each module has a single log, so this is the most that shards could gain by sharing log entries."""
+
+    config = "cluster.shards = 1"
+
+
+class OneShardBulk(OneShard, Bulk):
+    pass
 
 
 class Pgo(Kassa):
@@ -202,10 +205,11 @@ class Etcd(System):
 SYSTEMS = {
     "kassa": Kassa,
     "bulk": Bulk,
+    "one-shard": OneShard,
+    "one-shard-bulk": OneShardBulk,
     "pgo": Pgo,
     "pgo-bulk": PgoBulk,
     "holds": Holds,
-    "released": Released,
     "no-nginx": NoNginx,
     "tigerbeetle": TigerBeetle,
     "postgresql": Postgres,
@@ -248,28 +252,27 @@ def measure(names):
 
 
 def show(results):
-    bases = [base for base in ("kassa", "bulk", "tigerbeetle") if (args.cases[0], base) in results and args.rounds >= 5]
+    bases = [base for base in ("kassa", "bulk", "postgresql", "tigerbeetle") if (args.cases[0], base) in results and args.rounds >= 5]
     titles = "".join(f" {f'times {base} (95 %)':24} |" for base in bases)
-    print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms | cores busy |{titles}")
+    print(f"| {'load':20} | {'system':14} | a second | lowest to highest | p50, ms | p99, ms | cores busy |{titles}")
     print("|---" * (7 + len(bases)) + "|")
     rates = {row: [run[0] for run in runs] for row, runs in results.items()}
     for (case, name), runs in results.items():
         rate, p50, p99, busy = map(statistics.median, zip(*runs))
         spread = f"{min(runs)[0]:,.0f} to {max(runs)[0]:,.0f}"
         times = "".join(f" {ratio(rates[case, base], rates[case, name]) if base != name else '':24} |" for base in bases)
-        print(f"| {case:20} | {name:11} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} | {busy:10.0%} |{times}")
+        print(f"| {case:20} | {name:14} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} | {busy:10.0%} |{times}")
 
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("--kassa", type=os.path.abspath, default=TARGET / "release/kassa", help="the program")
 parser.add_argument("--pgo", type=os.path.abspath, help="the program of benches/pgo.sh or .ci/release; else it is left out")
 parser.add_argument("--tigerbeetle", type=os.path.abspath, help="the program, of version 0.18.2; else it is left out")
-parser.add_argument("--released", type=os.path.abspath, help="kassa 0.1.0, as tests/upgrade/build.sh 502ec2a builds it; else it is left out")
 parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES), help="measure only these loads")
 parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=SYSTEMS, help="measure only these")
 parser.add_argument("--rounds", type=int, default=5, help="runs of each system and load; intervals need five [5]")
 parser.add_argument("--seconds", type=int, default=6, help="of each run [6]")
-parser.add_argument("--port", type=int, default=21000, help="the first of 4,400 ports [21000]")
+parser.add_argument("--port", type=int, default=21000, help="the first of 4,800 ports [21000]")
 args = parser.parse_args()
 os.environ["PATH"] += "".join(f":{path}" for path in ["/usr/sbin", *Path("/usr/lib/postgresql").glob("*/bin")])
 try:

@@ -2,6 +2,7 @@
 
 mod inbox;
 mod moves;
+mod thin;
 
 use super::Network;
 use super::faults::Faults;

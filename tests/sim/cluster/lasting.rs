@@ -146,6 +146,41 @@ fn a_pod_without_room_for_a_snapshot_waits_and_says_so() {
     recovery_us(&mut world, 10 * SECOND_US);
 }
 
+/// Pod 0 leads all its shards, and so sends their snapshots one after the other.
+#[test]
+fn shards_that_need_the_returning_pod_get_their_snapshots_first() {
+    const DEAD: u8 = 3;
+    let four = Scenario { pods: 4, formed: 4, payment_pods: 4, stock_pods: 4, ..steady() };
+    let backlog_bytes_max = Some(BACKLOG_BYTES_MAX);
+    let mut world = after_an_absence(Scenario { shards: 16, gathered: true, backlog_bytes_max, ..four });
+    world.absent = Some(DEAD.into());
+    world.kill(DEAD.into(), false, 0);
+    world.net.conditions.rates = vec![None, None, Some(2 * RATE), None];
+    world.start(AWAY);
+    let shards = |world: &World| world.pods[AWAY].status().expect("it runs").shards;
+    let at_start = shards(&world);
+    // Counts pod 0's payment shards of which the returning pod has got nothing yet, with or without the dead pod.
+    let waiting = |world: &World, with_dead_pod: bool| {
+        let of_pod_0 = shards(world)
+            .into_iter()
+            .zip(&at_start)
+            .filter(|(now, _)| now.module == "payment" && now.replicas.contains(&0));
+        of_pod_0
+            .filter(|(now, then)| {
+                now.applied == then.applied && now.replicas.contains(&DEAD) == with_dead_pod
+            })
+            .count()
+    };
+    let (others, by_us) = (waiting(&world, false), world.now_us + 30 * SECOND_US);
+    while waiting(&world, true) > 0 {
+        assert!(world.now_us < by_us, "the shards without a majority get no snapshots");
+        run(&mut world, 10_000);
+    }
+    let still_waiting = waiting(&world, false);
+    assert!(2 * still_waiting >= others.max(1), "only {still_waiting} of {others} other shards have waited");
+    recovery_us(&mut world, 30 * SECOND_US);
+}
+
 /// Starts a small pod that has missed some thousand requests, behind a link of this rate. The clients go on shopping.
 fn returning_under_load(scenario: Scenario, rate: u64) -> World {
     let conditions = Conditions { are_pods_small: true, ..Conditions::default() };
@@ -238,7 +273,7 @@ fn a_snapshot_that_cannot_keep_up_takes_bounded_memory() {
 /// What a pod gets until it has caught up.
 #[derive(Debug)]
 struct CatchUp {
-    /// All bytes. They include heartbeats, which take a large part of a thin link.
+    /// All bytes. They include heartbeats and pings, which go on for as long as the catch-up takes.
     bytes: usize,
     data_bytes: usize,
     took_us: u64,

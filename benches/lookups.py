@@ -166,7 +166,7 @@ class Bench:
 
     def clients(self) -> None:
         project = HERE.parent
-        programs = {
+        programs: dict[str, Sequence[object]] = {
             "one Node process": ["node", HERE / "clients/purchases.mjs"],
             "one Python process": [project / "target/venv/bin/python", HERE / "clients/purchases.py"],
         }

@@ -2,7 +2,7 @@
 
 use crate::adapter::{ClientId, Input, Message, Outcome, Request};
 use crate::faults::Fault;
-use crate::scenario::{NEVER_US, QUIET_AFTER_US, Replication, Scenario};
+use crate::scenario::{Replication, Scenario};
 use crate::setting::cases;
 use crate::world::World;
 use kassa_contract::money::Money;
@@ -92,17 +92,16 @@ struct Cost {
     frames: f64,
     bytes: f64,
     cpu_us: f64,
-    /// Frames per pod and second in an idle cluster at level 1, which sends heartbeats. `rest_frames` is the
-    /// same at the highest level, where idle shards send none.
+    /// Frames per pod and second in an idle cluster with a dead pod, whose other pods send heartbeats and all the pings that they
+    /// may. `rest_frames` is the same without a dead pod, where idle shards send no heartbeats.
     idle_frames: f64,
     idle_bytes: f64,
     rest_frames: f64,
 }
 
 /// Returns an idle cluster, and its traffic during one second.
-fn idle(pods: usize, quiet_after_us: u64) -> (World, Traffic) {
+fn idle(pods: usize, dead: Option<usize>) -> (World, Traffic) {
     let scenario = Scenario {
-        quiet_after_us,
         pods,
         formed: pods,
         payment_pods: pods,
@@ -115,6 +114,11 @@ fn idle(pods: usize, quiet_after_us: u64) -> (World, Traffic) {
     };
     let rng = ChaCha8Rng::seed_from_u64(1);
     let mut world = World::with_faults(scenario, Vec::<Fault>::new(), rng, false);
+    if let Some(pod) = dead {
+        while world.step(QUIET_US / 2) {}
+        world.absent = dead;
+        world.kill(pod, false, 0);
+    }
     while world.step(QUIET_US) {}
     world.traffic = Some(Traffic::default());
     while world.step(QUIET_US + 1_000_000) {}
@@ -123,7 +127,7 @@ fn idle(pods: usize, quiet_after_us: u64) -> (World, Traffic) {
 }
 
 fn measure(pods: usize) -> Cost {
-    let ((_, idle), (world, rest)) = (idle(pods, NEVER_US), idle(pods, QUIET_AFTER_US));
+    let ((_, idle), (world, rest)) = (idle(pods, Some(pods - 1)), idle(pods, None));
     let mut shop = Shop { world, asked: 0 };
     let n = 100 * pods as u64;
     shop.done(Op::LoadItems { n, stock: 1_000_000, price: Money::whole(1) });

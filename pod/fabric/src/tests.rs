@@ -2,7 +2,6 @@
 
 mod inbox;
 mod moves;
-mod thin;
 
 use super::Network;
 use super::faults::Faults;

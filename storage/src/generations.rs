@@ -12,6 +12,7 @@ use crate::error::ReadError;
 use crate::record::{GENERATIONS_KEY, Prefix};
 use fjall::Keyspace;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
 
 /// A staged generation is at least this far above the current one. Releases up to 0.10.0 clear a shard by taking the next
@@ -112,23 +113,42 @@ impl Generations {
             .iter()
             .all(|&number| !(first..=last).contains(&self.prefix(number)))
     }
+
+    /// Whether no read finds this stored key.
+    pub fn is_garbage_key(&self, key: &[u8]) -> bool {
+        Prefix::of(key).is_some_and(|prefix| self.is_garbage(prefix, prefix))
+    }
 }
 
 /// The generations as far as they are synced to disk. If compaction dropped records for an unsynced clearing, a crash could
 /// bring back a half-deleted shard.
 #[derive(Debug, Default)]
-pub struct Durable(RwLock<Generations>);
+pub struct Durable {
+    generations: RwLock<Generations>,
+    changes: AtomicU64,
+}
 
 impl Durable {
     pub fn get(&self) -> Generations {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.generations.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// `None` until the generations have been read from the store, which fjall must open first.
+    pub fn get_if_read(&self) -> Option<Generations> {
+        (self.changes() > 0).then(|| self.get())
     }
 
     pub fn set(&self, generations: Generations) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = generations;
+        *self.generations.write().unwrap_or_else(PoisonError::into_inner) = generations;
+        self.changes.fetch_add(1, Ordering::Release);
+    }
+
+    /// How often the generations have been set.
+    pub fn changes(&self) -> u64 {
+        self.changes.load(Ordering::Acquire)
     }
 
     pub fn prefix(&self, shard: u16) -> Prefix {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).prefix(shard)
+        self.generations.read().unwrap_or_else(PoisonError::into_inner).prefix(shard)
     }
 }

@@ -50,6 +50,7 @@ mod watchdog;
 pub use builder::Builder;
 pub use check::{check, check_and_read};
 pub use commit::Change;
+pub use compaction::Room;
 pub use copy::{COPY_PREFIX, PrivateCopy, copies_in_use, places_for_copies};
 pub use error::{CommitError, Damage, OpenError, ReadError, lacks_room};
 pub use filter::Filters;

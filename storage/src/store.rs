@@ -1,7 +1,7 @@
 //! Opening a store, and reading from it.
 
 use crate::background::Background;
-use crate::compaction;
+use crate::compaction::{self, Room};
 use crate::durable;
 use crate::error::{Damage, OpenError, ReadError};
 use crate::failpoint;
@@ -51,6 +51,8 @@ pub struct Options {
     pub compacts: bool,
     /// Each flush of a memtable writes a table file. Once there are this many of those files, they are merged.
     pub first_level_files: usize,
+    /// The account of the disk's free space. Stores on one disk must share it.
+    pub room: Arc<Room>,
     pub on_fault: OnFault,
 }
 
@@ -71,6 +73,7 @@ impl Default for Options {
             checked_at_start_bytes: 16 * MIB,
             compacts: true,
             first_level_files: compaction::FIRST_LEVEL_FILES,
+            room: Arc::default(),
             on_fault: Arc::new(|fault| {
                 tracing::error!("{fault}");
                 std::process::abort();
@@ -110,6 +113,7 @@ pub struct Store {
     pub(crate) records: Keyspace,
     pub(crate) keys: Filter,
     pub(crate) generations: Arc<Durable>,
+    pub(crate) room: Arc<Room>,
     pub lookups: Lookups,
     pub(crate) db: Database,
     /// The directory lock. It is the last field, so that it is released last.
@@ -210,9 +214,10 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let (files, on_fault) = (options.first_level_files, options.on_fault.clone());
+        let (room, files, on_fault) =
+            (options.room.clone(), options.first_level_files, options.on_fault.clone());
         let compact =
-            || compaction::start(dir, (&db, &records), generations.clone(), replaced, files, on_fault);
+            || compaction::start(dir, (&db, &records), generations.clone(), replaced, room, files, on_fault);
         let compaction = options.compacts.then(compact).transpose().map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
@@ -226,6 +231,7 @@ impl Inspected {
             records,
             keys,
             generations,
+            room: options.room,
             lookups: Lookups::default(),
             db,
             _lock: lock,
@@ -323,10 +329,10 @@ impl Store {
         Ok((records, false))
     }
 
-    /// The free space on the store's disk, less what compaction needs to go on.
+    /// How many more bytes of snapshots fit on the store's disk: see [`Room`].
     #[must_use]
     pub fn spare_bytes(&self) -> u64 {
-        compaction::spare_bytes(self.watched.dir())
+        self.room.space(self.watched.dir()).room_for_snapshots()
     }
 
     /// Makes the next start verify all files. Called after a failed read or commit, which may indicate damage.
@@ -453,7 +459,7 @@ fn no_marker(dir: &Path) -> Damage {
     Damage::new(&dir.join(marker::FILE), 0, "it is missing, and the store is not empty")
 }
 
-fn open_database(
+pub fn open_database(
     dir: &Path,
     options: &Options,
     generations: Arc<Durable>,

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::tables::{Change, Disk, Scanned, overlay};
 pub use kassa_storage::lacks_room;
-use kassa_storage::{Inspected, InspectedLog, Log, OpenError, Options, PrivateCopy, Store};
+use kassa_storage::{Inspected, InspectedLog, Log, OpenError, Options, PrivateCopy, Room, Store};
 use kassa_terminal::exit::fail_stop;
 use parking_lot::RwLock;
 use rustix::process::{Resource, getrlimit};
@@ -183,7 +183,8 @@ impl Tables {
         [order, stock, payment]: [PathBuf; 3],
         given: impl Fn() -> Options,
     ) -> Result<[Inspected; 3], OpenError> {
-        let options = || for_this_process(given());
+        let room = Arc::<Room>::default();
+        let options = || Options { room: room.clone(), ..for_this_process(given()) };
         let modules = [(order, options()), (stock, options().small()), (payment, options())];
         let [order, stock, payment] = in_parallel(modules, |(dir, options)| Store::inspect(&dir, options));
         Ok([order?, stock?, payment?])

@@ -1,19 +1,22 @@
 //! Runs a merge of table files in small steps, so that it can be throttled and cancelled.
 //!
 //! fjall runs a merge in one call, and passes each record to a compaction filter. Our filter drops the records of
-//! cleared shards. At regular intervals it also syncs the output, pauses, and aborts the merge if the store is closing.
+//! cleared shards. At regular intervals it also syncs the output, pauses, and aborts the merge if the store is closing
+//! or the disk lacks room.
 
+use super::room::Claim;
+use super::tree::{Tree, number};
 use crate::background::Stop;
 use crate::generations::{Durable, Generations};
-use crate::record::Prefix;
+use fjall::Keyspace;
 use fjall::compaction::filter::{
     CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
 };
-use fjall::{AbstractTree, Database, Keyspace};
-use lsm_tree::compaction::{CompactionStrategy, Leveled, MoveDown, PullDown};
+use lsm_tree::compaction::{CompactionStrategy, PullDown};
 use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, SystemTime};
@@ -25,18 +28,13 @@ const PAUSE: Duration = Duration::from_micros(40 * STEP_RECORDS);
 /// How far a file's modification time may lag behind the system clock. A merge finds the files to sync by that time,
 /// and allows this margin so as to miss none.
 const FILE_TIME_LAG: Duration = Duration::from_millis(20);
+/// A merge looks at the free space each time that it has written this many bytes.
+const STEP_BYTES: u64 = if cfg!(test) { 64 << 10 } else { 2 << 20 };
 
 thread_local! {
     /// Passes state to the next compaction filter. fjall creates that filter on the merging thread, and offers no way
     /// to pass arguments.
     static NEXT: Cell<Option<Steps>> = const { Cell::new(None) };
-}
-
-/// A handle to a store's LSM tree.
-#[derive(Clone)]
-pub struct Tree {
-    pub db: Database,
-    pub records: Keyspace,
 }
 
 /// The controls of a throttled background merge.
@@ -46,74 +44,82 @@ pub struct Pace {
     pub hurry: Arc<AtomicBool>,
 }
 
+/// How a merge has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Done,
+    /// The disk lacked room. The tree is unchanged, but the files that the merge has written are still on the disk.
+    GivenUp {
+        written_bytes: u64,
+    },
+}
+
+/// The error with which the filter gives a merge up.
+#[derive(Debug, thiserror::Error)]
+#[error("a merge gives way, since the disk lacks room for it")]
+struct NoRoom {
+    written_bytes: u64,
+}
+
 impl Tree {
     /// Merges the levels `from` and `to` into one sorted run in `to`. No run may move into `to` meanwhile, because the
-    /// merge's output would be placed before that run, and hide its newer values.
-    pub fn merge(&self, from: usize, to: usize, pace: Option<Pace>) -> fjall::Result<()> {
+    /// merge's output would be placed before that run, and hide its newer values. A merge without a claim is never given up.
+    pub fn merge(
+        &self,
+        from: usize,
+        to: usize,
+        pace: Option<Pace>,
+        claim: Option<Claim>,
+    ) -> fjall::Result<Outcome> {
         debug_assert!(from <= to, "a merge never moves old values above newer ones");
-        self.run_in_steps(PullDown(number(from), number(to)), pace)
+        self.run_in_steps(PullDown(number(from), number(to)), pace, claim)
     }
 
-    /// Merges about one file of level 5 with the overlapping files of the last level. This needs little free disk
-    /// space.
-    ///
-    /// The level ratios below make level 5 look by far the fullest, so that fjall's leveled strategy picks it. fjall
-    /// counts levels from the first non-empty one. It skips a file that extends beyond the last level's keys, or
-    /// overlaps more than 50 of its files.
-    pub fn merge_file(&self) -> fjall::Result<()> {
-        assert_eq!([1, 5, 6].map(|level| self.runs(level)), [1; 3], "fjall would merge other files");
-        let only_level_5 = vec![1e6, 1.0, 1.0, 1e-16];
-        self.run_in_steps(
-            Leveled::default().with_l0_threshold(u8::MAX).with_level_ratio_policy(only_level_5),
-            None,
-        )
-    }
-
-    /// Moves the files of level `from` to level `to` without rewriting them. They become its newest sorted run.
-    pub fn move_run(&self, from: usize, to: usize) -> fjall::Result<()> {
-        assert!(self.runs(from) <= 1, "fjall would take several runs for one, and miss their keys");
-        debug_assert!(from <= to, "a run never moves above newer runs");
-        self.run(MoveDown(number(from), number(to)))
-    }
-
-    /// The garbage-collection watermark: no reader needs values that were overwritten before this sequence number.
-    pub fn oldest_read(&self) -> u64 {
-        self.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc()
-    }
-
-    pub fn runs(&self, level: usize) -> usize {
-        self.records.tree.current_version().level(level).map_or(0, |level| level.run_count())
-    }
-
-    fn run_in_steps(
+    pub fn run_in_steps(
         &self,
         strategy: impl CompactionStrategy + 'static,
         pace: Option<Pace>,
-    ) -> fjall::Result<()> {
-        NEXT.set(Some(Steps { records: self.records.clone(), pace, seen: 0, began: SystemTime::now() }));
+        claim: Option<Claim>,
+    ) -> fjall::Result<Outcome> {
+        let (dir, records, began) = (self.dir.clone(), self.records.clone(), SystemTime::now());
+        NEXT.set(Some(Steps { dir, records, pace, claim, seen: 0, written_bytes: 0, spent_bytes: 0, began }));
         let result = self.run(strategy);
         // If there was nothing to merge, `NEXT` still holds a handle to the keyspace, which would keep the store open.
         NEXT.set(None);
-        result
+        if let Err(lsm_tree::Error::Io(error)) = &result
+            && let Some(&NoRoom { written_bytes }) = error.get_ref().and_then(|it| it.downcast_ref())
+        {
+            return Ok(Outcome::GivenUp { written_bytes });
+        }
+        Ok(result.map(|()| Outcome::Done)?)
     }
-
-    fn run(&self, strategy: impl CompactionStrategy + 'static) -> fjall::Result<()> {
-        Ok(self.records.tree.compact(Arc::new(strategy), self.oldest_read())?)
-    }
-}
-
-fn number(level: usize) -> u8 {
-    level.try_into().expect("there are seven levels")
 }
 
 struct Steps {
+    dir: PathBuf,
     records: Keyspace,
     pace: Option<Pace>,
+    claim: Option<Claim>,
     seen: u64,
+    /// The size of the records that were kept, and how much of that the claim knows of.
+    written_bytes: u64,
+    spent_bytes: u64,
     began: SystemTime,
 }
 
 impl Steps {
+    fn count_kept(&mut self, bytes: usize) -> io::Result<()> {
+        self.written_bytes += bytes as u64;
+        let unspent_bytes = self.written_bytes - self.spent_bytes;
+        if let Some(claim) = self.claim.as_mut().filter(|_| unspent_bytes >= STEP_BYTES) {
+            self.spent_bytes = self.written_bytes;
+            if !claim.spend(unspent_bytes, &self.dir) {
+                return Err(io::Error::other(NoRoom { written_bytes: self.written_bytes }));
+            }
+        }
+        Ok(())
+    }
+
     fn count_record(&mut self) -> io::Result<()> {
         self.seen += 1;
         if !self.seen.is_multiple_of(STEP_RECORDS) {
@@ -149,7 +155,8 @@ impl Steps {
 }
 
 struct Filter {
-    generations: Generations,
+    /// `None` while the store is being opened. Nothing is known to be garbage then.
+    generations: Option<Generations>,
     steps: Option<Steps>,
 }
 
@@ -158,9 +165,13 @@ impl CompactionFilter for Filter {
     /// read.
     fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
         self.steps.as_mut().map_or(Ok(()), Steps::count_record)?;
-        let is_garbage =
-            Prefix::of(item.key()).is_some_and(|prefix| self.generations.is_garbage(prefix, prefix));
-        Ok(if is_garbage { Verdict::Destroy } else { Verdict::Keep })
+        if self.generations.as_ref().is_some_and(|it| it.is_garbage_key(item.key())) {
+            return Ok(Verdict::Destroy);
+        }
+        if let Some(steps) = self.steps.as_mut().filter(|it| it.claim.is_some()) {
+            steps.count_kept(item.key().len() + item.value()?.len())?;
+        }
+        Ok(Verdict::Keep)
     }
 }
 
@@ -170,6 +181,6 @@ impl Factory for Durable {
     }
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(Filter { generations: self.get(), steps: NEXT.take() })
+        Box::new(Filter { generations: self.get_if_read(), steps: NEXT.take() })
     }
 }

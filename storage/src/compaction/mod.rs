@@ -8,35 +8,43 @@
 //! 3. If that level has several runs now, a thread of its own merges them slowly (`merge`). The levels above go on meanwhile.
 //! 4. `replaced` deletes the old files.
 //!
-//! All compaction state follows from the files, so a restart can resume after any step. fjall's own strategy merges one
-//! file at a time into the next level, which rewrites randomly ordered keys far more often. It is used only for the
-//! last level, when the disk lacks the space to merge that level as a whole.
+//! fjall's own strategy merges one file at a time into the next level, which rewrites randomly ordered keys far more often.
+//! It is used only when the disk lacks the `room` to merge whole levels (`pieces`), and to remove `garbage` (`purge`).
+//!
+//! A restart can resume after any step, since all that must be known follows from the files.
 
+mod garbage;
 mod merge;
+mod pieces;
 mod policy;
+mod purge;
 mod replaced;
+mod room;
 #[cfg(test)]
 mod tests;
+mod tree;
 
 use crate::background::Background;
 use crate::error::CommitError;
 use crate::generations::Durable;
-use crate::record::{GENERATIONS_KEY, Prefix};
 use crate::scrub;
 use crate::watchdog::{Fault, OnFault};
 use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Database, Keyspace};
-use lsm_tree::Table;
-use merge::{Pace, Tree};
-use policy::{FREE_PARTS, LAST, LEVELS, Level, Shape};
-pub use replaced::{Replaced, spare_bytes};
+use garbage::Garbage;
+use merge::{Outcome, Pace};
+use policy::{LAST, LEVELS, Level, ROOM_PARTS, Shape};
+pub use replaced::Replaced;
+pub use room::Room;
+use room::{Purpose, Space};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tree::Tree;
 
 /// By default, level 0 is merged once flushes have put this many files there: see
 /// [`crate::Options::first_level_files`].
@@ -48,9 +56,8 @@ const IDLE_LOOKS: u32 = 20;
 const LOOK_IDLE_EVERY: Duration = Duration::from_secs(1);
 /// Compaction waits this long after a start, because the pod needs its processors and disk to catch up.
 const REST_AT_START: Duration = Duration::from_millis(if cfg!(debug_assertions) { 100 } else { 3_000 });
-/// The delay between clearing a shard and the merge that removes its records. Shards often leave in a series, and then
-/// share one merge.
-const PURGE_AFTER: Duration = Duration::from_secs(if cfg!(debug_assertions) { 1 } else { 15 });
+/// Level 0 moves down unmerged only to a level with fewer runs than this. A lookup may read each run, and fjall can name 255.
+const UNMERGED_RUNS_MAX: usize = 64;
 /// From this many files in level 0 on, commits are delayed so that compaction can catch up. At 30 files, fjall halts
 /// all writes.
 const BEHIND_FILES: usize = 20;
@@ -75,21 +82,20 @@ pub fn start(
     (db, records): (&Database, &Keyspace),
     generations: Arc<Durable>,
     replaced: Replaced,
+    room: Arc<Room>,
     first_level_files: usize,
     on_fault: OnFault,
 ) -> io::Result<Background> {
-    let (dir, mut compactor) = (
-        dir.to_owned(),
-        Compactor { replaced, first_level_files, ..Compactor::new(db, records, generations) },
-    );
-    let can_wait = delay(records).is_zero() && replaced::has_room(&dir);
+    let tree = Tree { dir: dir.to_owned(), db: db.clone(), records: records.clone() };
+    let mut compactor = Compactor { replaced, first_level_files, ..Compactor::new(tree, generations, room) };
+    let can_wait = delay(records).is_zero() && replaced::has_room(dir);
     let mut pause = if can_wait { REST_AT_START } else { LOOK_EVERY };
     Background::start("store-compact", move |stop| {
         let mut looks = Looks::default();
         while !stop.comes_within(pause) {
-            let has_work = !compactor.merges.is_empty() || !compactor.replaced.is_empty();
-            pause = looks.next_pause(compactor.tree.db.seqno(), has_work);
-            if let Err(source) = compactor.step(replaced::free_bytes(&dir) / FREE_PARTS) {
+            pause = looks.next_pause(compactor.tree.db.seqno(), compactor.has_work());
+            if let Err(source) = compactor.step() {
+                let dir = compactor.tree.dir.clone();
                 scrub::suspect(&dir);
                 return on_fault(Fault::Compaction(CommitError::Database { dir, source }));
             }
@@ -114,96 +120,159 @@ impl Looks {
 }
 
 struct Compactor {
-    tree: Tree,
+    tree: Arc<Tree>,
+    room: Arc<Room>,
     first_level_files: usize,
-    generations: Arc<Durable>,
     /// The running background merges, by level.
     merges: BTreeMap<usize, Merge>,
+    /// The last merge of each level, if it was given up.
+    given_up: BTreeMap<usize, GivenUp>,
     replaced: Replaced,
-    /// The sequence number of the last commit that cleared a shard, and when the compactor first saw it.
-    cleared: (u64, Instant),
+    garbage: Garbage,
+    /// The level that holds the pins of a purge.
+    pinned: Option<usize>,
+}
+
+struct GivenUp {
+    written_bytes: u64,
+    garbage_prefixes: usize,
 }
 
 struct Merge {
+    /// How much garbage the level had when the merge began: see [`garbage::Found::garbage_prefixes`].
+    garbage_prefixes: usize,
     hurry: Arc<AtomicBool>,
-    result: Receiver<fjall::Result<()>>,
+    result: Receiver<fjall::Result<Outcome>>,
     _thread: Background,
 }
 
 impl Compactor {
-    fn new(db: &Database, records: &Keyspace, generations: Arc<Durable>) -> Self {
-        let tree = Tree { db: db.clone(), records: records.clone() };
-        let (merges, replaced) = Default::default();
+    fn new(tree: Tree, generations: Arc<Durable>, room: Arc<Room>) -> Self {
+        let tree = Arc::new(tree);
+        room.add(&tree);
         Self {
             tree,
+            room,
             first_level_files: FIRST_LEVEL_FILES,
-            generations,
-            merges,
-            replaced,
-            cleared: (0, Instant::now()),
+            merges: BTreeMap::new(),
+            given_up: BTreeMap::new(),
+            replaced: Replaced::default(),
+            garbage: Garbage::new(generations),
+            pinned: None,
         }
     }
 
-    fn step(&mut self, room: u64) -> fjall::Result<()> {
-        for level in 0..LEVELS {
-            if let Some(result) = self.merges.get(&level).and_then(|merge| merge.result.try_recv().ok()) {
-                self.merges.remove(&level);
-                result?;
-            }
-        }
+    fn has_work(&self) -> bool {
+        !self.merges.is_empty() || !self.replaced.is_empty() || self.pinned.is_some()
+    }
+
+    fn step(&mut self) -> fjall::Result<()> {
+        self.collect_ended_merges()?;
         self.replaced.step(&self.tree)?;
-        let purges = self.prepare_purge()?;
-        if self.shape(room).needs_file_merge() {
-            self.hurry_down_to(LAST);
+        if self.merges.is_empty() {
+            self.replaced.delete_leftovers(&self.tree)?;
         }
+        self.garbage.note_changes();
         if self.tree.runs(0) >= self.first_level_files {
-            self.merge_first_level(room)?;
-        } else if self.merges.is_empty() && self.shape(room).must_free_space() {
-            self.tree.merge_file()?;
+            self.merge_first_level()?;
         }
-        if let Some((first, last)) = self.garbage_file() {
-            // fjall drops files only while nothing is being merged.
-            self.hurry_down_to(LAST);
-            if self.merges.is_empty() {
-                return Ok(self
-                    .tree
-                    .records
-                    .tree
-                    .drop_range(first.encode()..last.next_generation().encode())?);
-            }
+        self.purge()?;
+        if self.pinned.is_none() {
+            self.close_gaps()?;
+            self.merge_piece()?;
         }
-        if let Some(to) = self.destination(room, purges) {
+        if let Some(to) = self.destination() {
             // Move the deepest level, which has the oldest data, first. Lookups then still find newer values first.
             let mut filled = (1..to).rev().filter(|&from| self.tree.runs(from) > 0);
-            filled.try_for_each(|from| self.tree.move_run(from, to))?;
+            filled.try_for_each(|from| self.tree.move_runs(from, to))?;
         }
         (2..LEVELS).try_for_each(|level| self.begin_merge(level))
     }
 
-    fn merge_first_level(&self, room: u64) -> fjall::Result<()> {
-        self.tree.merge(0, 1, None)?;
-        // If the disk lacks room for a full merge, merge one file into the last level. That takes more data out of the
-        // upper levels than level 0 has just added. Skip it during a background merge, which would keep the replaced
-        // files on disk.
-        let shape = self.shape(room);
-        if shape.needs_file_merge() && shape.allows_file_merge() && self.merges.is_empty() {
-            self.tree.merge_file()?;
+    fn collect_ended_merges(&mut self) -> fjall::Result<()> {
+        for level in 0..LEVELS {
+            if let Some(result) = self.merges.get(&level).and_then(|merge| merge.result.try_recv().ok()) {
+                let garbage_prefixes = self.merges.remove(&level).map_or(0, |merge| merge.garbage_prefixes);
+                self.given_up.remove(&level);
+                if let Outcome::GivenUp { written_bytes } = result? {
+                    self.given_up.insert(level, GivenUp { written_bytes, garbage_prefixes });
+                    self.replaced.expect_leftovers();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Empties level 0. fjall halts all writes if that level grows, so this is never refused for long.
+    ///
+    /// The reserve has room for this merge, unless other files have taken it. The runs then move down unmerged.
+    fn merge_first_level(&self) -> fjall::Result<()> {
+        let fits = || self.tree.first_merge_bytes() <= self.space().free;
+        if !fits() {
+            // Background merges give way now, and their files make room.
+            self.hurry_down_to(LAST);
+            let may_get_room = !self.replaced.is_empty() && self.tree.runs(0) < BEHIND_FILES;
+            if may_get_room || !self.merges.is_empty() {
+                return Ok(());
+            }
+            if self.tree.runs(1) > 0 && self.tree.runs(2) < UNMERGED_RUNS_MAX {
+                self.tree.move_runs(1, 2)?;
+            }
+        }
+        let has_place = |&level: &usize| level > 1 && self.tree.runs(level) < UNMERGED_RUNS_MAX;
+        match self.tree.first_filled(1).filter(has_place) {
+            Some(level) if !fits() && self.merges.is_empty() => self.tree.move_runs(0, level),
+            Some(_) | None => self.tree.merge(0, 1, None, None).map(drop),
+        }
+    }
+
+    /// Moves runs down into the empty levels below them. The policy would take such a level as due, and merge all above it.
+    fn close_gaps(&self) -> fjall::Result<()> {
+        for from in (2..LAST).rev().filter(|&from| self.tree.runs(from) == 1 && !self.is_busy(from)) {
+            let is_empty = |&level: &usize| self.tree.runs(level) == 0 && !self.is_busy(level);
+            if let Some(to) = (from + 1..LEVELS).take_while(is_empty).last() {
+                self.tree.move_runs(from, to)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// If the disk lacks room to merge whole levels, merges one piece of the deepest level that has a piece which fits.
+    fn merge_piece(&mut self) -> fjall::Result<()> {
+        if !self.shape().needs_pieces() {
+            return Ok(());
+        }
+        self.hurry_down_to(LAST);
+        if !self.merges.is_empty() || self.replaced.has_leftovers() {
+            return Ok(());
+        }
+        let room = self.space().room_for(Purpose::Merge);
+        let mut pieces = (2..LAST).rev().filter_map(|level| Some((level, self.tree.piece_bytes(level)?)));
+        if let Some((level, bytes)) = pieces.find(|&(_, bytes)| bytes <= room)
+            && self.tree.merge_piece(level, self.room.claim(Purpose::Merge, bytes))? != Outcome::Done
+        {
+            self.replaced.expect_leftovers();
         }
         Ok(())
     }
 
     /// The level that the runs above it should move down to, if any. Runs never move into or past a level that is being
-    /// merged.
-    fn destination(&self, room: u64, purges: bool) -> Option<usize> {
-        let shape = self.shape(room);
+    /// merged, or that holds pins.
+    fn destination(&self) -> Option<usize> {
+        let shape = self.shape();
         let busy = (2..LEVELS).find(|&level| self.is_busy(level)).unwrap_or(LEVELS);
-        let wanted = if purges && shape.fits() { LAST } else { shape.destination(LEVELS)? };
+        let wanted = shape.destination(LEVELS)?;
         self.hurry_down_to(wanted);
         if wanted < busy { Some(wanted) } else { shape.destination(busy) }
     }
 
-    fn shape(&self, room: u64) -> Shape {
-        let mut shape = Shape { room, ..Shape::default() };
+    fn space(&self) -> Space {
+        self.room.space(&self.tree.dir)
+    }
+
+    fn shape(&self) -> Shape {
+        let mut shape =
+            Shape { room: self.space().room_for(Purpose::Merge) / ROOM_PARTS, ..Shape::default() };
         for (level, files) in
             shape.levels.iter_mut().zip(self.tree.records.tree.current_version().iter_levels())
         {
@@ -212,63 +281,53 @@ impl Compactor {
         shape
     }
 
-    /// Whether the level is being merged, or is about to be.
+    /// Whether the level is being merged, waits to be merged, or holds pins.
     fn is_busy(&self, level: usize) -> bool {
-        self.merges.contains_key(&level) || self.tree.runs(level) > 1
+        self.merges.contains_key(&level) || self.tree.runs(level) > 1 || self.pinned == Some(level)
     }
 
     fn hurry_down_to(&self, level: usize) {
         self.merges.range(..=level).for_each(|(_, merge)| merge.hurry.store(true, Relaxed));
     }
 
+    /// Begins to merge the runs of a level in the background, if it has several, and the records that it keeps may fit.
     fn begin_merge(&mut self, level: usize) -> fjall::Result<()> {
-        if self.merges.contains_key(&level) || self.tree.runs(level) <= 1 {
+        if self.merges.contains_key(&level) || self.tree.runs(level) <= 1 || self.replaced.has_leftovers() {
             return Ok(());
         }
-        let (hurry, (ended, result)) = (Arc::<AtomicBool>::default(), channel());
+        let bytes = self.tree.bytes(level);
+        let (purpose, garbage_prefixes) = if bytes <= self.space().room_for(Purpose::Merge) {
+            (Purpose::Merge, 0)
+        } else {
+            let Some(garbage_prefixes) = self.garbage_worth_a_try(level)? else { return Ok(()) };
+            (Purpose::Purge, garbage_prefixes)
+        };
+        let claim = self.room.claim(purpose, bytes.min(self.space().room_for(purpose)));
+        let (hurry, (ended, result)) = (Arc::new(AtomicBool::new(purpose == Purpose::Purge)), channel());
         let _thread = Background::start("store-merge", {
             let (tree, hurry) = (self.tree.clone(), hurry.clone());
             // The send fails only if the store is closing, and the result no longer matters.
-            move |stop| drop(ended.send(tree.merge(level, level, Some(Pace { stop, hurry }))))
+            move |stop| drop(ended.send(tree.merge(level, level, Some(Pace { stop, hurry }), Some(claim))))
         })?;
-        self.merges.insert(level, Merge { hurry, result, _thread });
+        self.merges.insert(level, Merge { garbage_prefixes, hurry, result, _thread });
         Ok(())
     }
 
-    /// The first and the last key prefix of a file that holds only garbage of one shard. Such a file can be deleted without
-    /// a merge.
-    fn garbage_file(&self) -> Option<(Prefix, Prefix)> {
-        let version = self.tree.records.tree.current_version();
-        let generations = self.generations.get();
-        version.iter_tables().find_map(|file| {
-            let keys = &file.metadata.key_range;
-            let (first, last) = (Prefix::of(keys.min())?, Prefix::of(keys.max())?);
-            (first.shard == last.shard && generations.is_garbage(first, last)).then_some((first, last))
-        })
-    }
-
-    /// Whether a full merge is due, to remove garbage. First flushes and merges those records to
-    /// level 1, which may take several calls.
-    fn prepare_purge(&mut self) -> fjall::Result<bool> {
-        let tree = &self.tree.records.tree;
-        let Some(record) = tree.get_internal_entry(&GENERATIONS_KEY, u64::MAX)? else { return Ok(false) };
-        let seqno = record.key.seqno;
-        if self.cleared.0 != seqno {
-            self.cleared = (seqno, Instant::now());
+    /// How much garbage a level has that is too large for the disk, if its merge may fit without that garbage.
+    ///
+    /// Only the merge shows how much it keeps of a file with garbage. A try takes all room, so it waits for a pause between
+    /// snapshots. The next one waits for more garbage, or for twice the room that the last has used.
+    fn garbage_worth_a_try(&mut self, level: usize) -> fjall::Result<Option<usize>> {
+        if !self.garbage.has_settled() {
+            return Ok(None);
         }
-        let version = tree.current_version();
-        let has_reached = |level| {
-            let runs = version.iter_levels().skip(level).flat_map(|level| level.iter());
-            runs.flat_map(|run| run.iter()).map(Table::get_highest_seqno).any(|newest| newest >= seqno)
-        };
-        if has_reached(LAST) || self.cleared.1.elapsed() < PURGE_AFTER {
-            return Ok(false);
-        }
-        if !has_reached(0) && tree.sealed_memtable_count() == 0 {
-            self.tree.records.rotate_memtable()?;
-        } else if has_reached(0) && !has_reached(1) {
-            self.tree.merge(0, 1, None)?;
-        }
-        Ok(has_reached(1))
+        let found = self.garbage.find(&self.tree)?;
+        let files = || found.iter().filter(|file| file.level == level);
+        let garbage_prefixes = files().map(|file| file.garbage_prefixes).sum();
+        let clean_bytes = self.tree.bytes(level).saturating_sub(files().map(|file| file.bytes).sum());
+        let tried = self.given_up.get(&level).filter(|it| it.garbage_prefixes >= garbage_prefixes);
+        let bytes_min = clean_bytes.max(tried.map_or(0, |it| 2 * it.written_bytes));
+        let may_fit = garbage_prefixes > 0 && bytes_min < self.space().room_for(Purpose::Purge);
+        Ok(may_fit.then_some(garbage_prefixes))
     }
 }

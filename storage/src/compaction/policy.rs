@@ -8,16 +8,13 @@ pub const LAST: usize = LEVELS - 1;
 /// The typical output size of a merge of level 0.
 const RUN_BYTES: u64 = 40 << 20;
 /// The size at which fjall ends a table file and starts the next.
-const FILE_BYTES: u64 = 64_000_000;
+pub const FILE_BYTES: u64 = 64_000_000;
 /// A level is merged with the levels above it once its size is at most this fraction of theirs; large stores use a
 /// higher fraction. So four equally large levels are merged (1/3), but three are not (1/2). Overwritten records take at
 /// most `1 / RATIO_MIN` times the size of the last level.
 const RATIO_MIN: f64 = 0.4;
-/// A merge may use `1 / FREE_PARTS` of the free disk space. The pod's other two stores also merge, and all three keep
-/// growing.
-pub const FREE_PARTS: u64 = 4;
-/// A disk with less free space than this is short.
-const SHORT_BYTES: u64 = 1 << 30;
+/// A merge of whole levels may claim `1 / ROOM_PARTS` of the room for merges. It takes long, and the stores grow meanwhile.
+pub const ROOM_PARTS: u64 = 2;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Level {
@@ -33,10 +30,12 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// The deepest level in `2..end` that is due for a merge. The runs from level 1 down to it should move there.
+    /// The deepest level in `2..end` that is due for a merge which fits on the disk. The runs from level 1 down to it should
+    /// move there.
     pub fn destination(&self, end: usize) -> Option<usize> {
-        let end = if self.fits() { end } else { end.min(LAST) };
-        (2..end).rfind(|&level| self.levels[1].runs > 0 && self.is_due(level))
+        // A purge needs an empty level, and a short disk may lack the room to empty one.
+        let start = if self.fits() || self.levels[2].runs > 0 { 2 } else { 3 };
+        (start..end).rfind(|&level| self.levels[1].runs > 0 && self.is_due(level) && self.fits_down_to(level))
     }
 
     /// Whether the disk has room to merge all runs.
@@ -44,27 +43,16 @@ impl Shape {
         self.bytes_above(LEVELS) <= self.room
     }
 
-    /// Whether to merge single files into the last level, because a full merge would not fit on the disk. This keeps
-    /// the upper levels small enough to merge.
-    pub fn needs_file_merge(&self) -> bool {
+    /// Whether to merge levels in pieces, because a full merge would not fit on the disk. This keeps the upper levels small
+    /// enough to merge.
+    pub fn needs_pieces(&self) -> bool {
         !self.fits() && (self.is_due(LAST) || self.bytes_above(LAST) > self.room)
     }
 
-    /// Whether to merge single files although nothing is written, because the disk is short. That drops the records that
-    /// snapshots have replaced, and so makes room for the next snapshot.
-    pub fn must_free_space(&self) -> bool {
-        self.room < SHORT_BYTES / FREE_PARTS && !self.fits() && self.allows_file_merge()
-    }
-
-    /// Whether a single-file merge is possible now. Such a merge is short, so it may use twice the usual space budget.
-    pub fn allows_file_merge(&self) -> bool {
-        [1, LAST - 1, LAST].iter().all(|&level| self.levels[level].runs == 1)
-            && self.file_merge_bytes() / 2 <= self.room
-    }
-
-    fn file_merge_bytes(&self) -> u64 {
-        let [.., above, last] = self.levels.map(|level| level.bytes);
-        (above + last) / (above / FILE_BYTES).max(1)
+    /// Whether the disk has room to make one run of the levels from 1 to `level`. A single run only moves.
+    fn fits_down_to(&self, level: usize) -> bool {
+        let runs: usize = self.levels[1..=level].iter().map(|level| level.runs).sum();
+        runs <= 1 || self.bytes_above(level + 1) <= self.room
     }
 
     fn is_due(&self, level: usize) -> bool {
@@ -97,13 +85,22 @@ mod tests {
         for _ in 0..total / RUN_BYTES {
             shape.levels[1] = Level { bytes: shape.levels[1].bytes + RUN_BYTES, runs: 1 };
             write(&shape, shape.levels[1].bytes);
-            shape.room = (disk - shape.bytes_above(LEVELS)) / FREE_PARTS;
-            if shape.needs_file_merge() && shape.allows_file_merge() {
+            loop {
+                let room = disk - shape.bytes_above(LEVELS);
+                shape.room = room / ROOM_PARTS;
                 let [.., above, last] = shape.levels.map(|level| level.bytes);
+                let piece = (above + last) / (above / FILE_BYTES).max(1);
+                if !shape.needs_pieces() || above == 0 || piece > room {
+                    break;
+                }
+                write(&shape, piece);
                 let file = FILE_BYTES.min(above);
-                write(&shape, shape.file_merge_bytes());
-                shape.levels[LAST - 1] = Level { bytes: above - file, runs: (above > file).into() };
+                shape.levels[LAST - 1].bytes -= file;
                 shape.levels[LAST].bytes = live.min(last + file);
+                if above == file {
+                    shape.levels[LAST - 1].runs = 0;
+                    shape.levels[2..LAST].rotate_right(1);
+                }
             }
             if let Some(level) = shape.destination(LEVELS) {
                 let bytes = live.min(shape.bytes_above(level + 1));
@@ -133,7 +130,7 @@ mod tests {
 
     #[test]
     fn a_store_can_fill_most_of_its_disk() {
-        assert_eq!(grow(45 * GIB, u64::MAX, 50 * GIB), "written 15.7 times, 4.2 runs, at most 47.2 GiB");
-        assert_eq!(grow(1_000 * GIB, 30 * GIB, 50 * GIB), "written 17.5 times, 4.1 runs, at most 38.0 GiB");
+        assert_eq!(grow(45 * GIB, u64::MAX, 50 * GIB), "written 12.6 times, 4.2 runs, at most 47.2 GiB");
+        assert_eq!(grow(1_000 * GIB, 30 * GIB, 50 * GIB), "written 14.6 times, 4.3 runs, at most 43.3 GiB");
     }
 }

@@ -2,12 +2,15 @@
 //!
 //! A replaced file is deleted when its last handle is dropped, so this module keeps a handle to each. Otherwise the
 //! slow deletion would run under a lock that all reads need, or on the event loop.
+//!
+//! It also deletes the *leftovers* of a merge that was given up, which fjall would keep until the next start.
 
-use super::merge::Tree;
+use super::room::free_bytes;
+use super::tree::Tree;
 use crate::record::RECORDS_ID;
 use fjall::AbstractTree;
 use lsm_tree::Table;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::path::Path;
 
@@ -19,8 +22,6 @@ const HELD_FILES_MAX: usize = 32;
 /// With less free disk space than this, a starting store deletes leftover files and compacts at once. With more, it
 /// postpones both, to start faster.
 const FREE_BYTES_MIN: u64 = 1 << 30;
-/// Snapshots leave this much of the disk free.
-const RESERVE_BYTES: u64 = 256 << 20;
 
 #[derive(Default)]
 pub struct Replaced {
@@ -29,18 +30,7 @@ pub struct Replaced {
     /// once no reader is older than that number.
     files: VecDeque<(u64, Table)>,
     held: Vec<File>,
-}
-
-/// The free space on the file system that holds `dir`.
-pub fn free_bytes(dir: &Path) -> u64 {
-    rustix::fs::statvfs(dir).map_or(u64::MAX, |it| it.f_bavail * it.f_frsize)
-}
-
-/// The free space beyond a reserve for the journals and for the merge of level 0. On a small disk, the reserve is a tenth.
-pub fn spare_bytes(dir: &Path) -> u64 {
-    let reserve = |blocks: u64, block_bytes: u64| RESERVE_BYTES.min(blocks * block_bytes / 10);
-    rustix::fs::statvfs(dir)
-        .map_or(u64::MAX, |it| (it.f_bavail * it.f_frsize).saturating_sub(reserve(it.f_blocks, it.f_frsize)))
+    has_leftovers: bool,
 }
 
 pub fn has_room(dir: &Path) -> bool {
@@ -63,7 +53,40 @@ impl Replaced {
 
     /// Whether no file waits to be deleted.
     pub fn is_empty(&self) -> bool {
-        self.files.is_empty() && self.held.is_empty()
+        self.files.is_empty() && self.held.is_empty() && !self.has_leftovers
+    }
+
+    /// Records that a merge was given up.
+    pub const fn expect_leftovers(&mut self) {
+        self.has_leftovers = true;
+    }
+
+    pub const fn has_leftovers(&self) -> bool {
+        self.has_leftovers
+    }
+
+    /// Deletes the files that the tree does not name. Call this right after [`Self::step`], and only while no merge runs.
+    pub fn delete_leftovers(&mut self, tree: &Tree) -> fjall::Result<()> {
+        // The tree does not name replaced files either, and a reader may still need those.
+        if !self.has_leftovers || !self.files.is_empty() {
+            return Ok(());
+        }
+        let leftovers: Vec<_> = {
+            // Nor does it name the file that a flush is writing.
+            let _no_flushes = tree.records.tree.get_flush_lock();
+            let named: BTreeSet<u64> =
+                tree.records.tree.current_version().iter_tables().map(Table::id).collect();
+            let is_leftover = |name: &str| name.parse().is_ok_and(|id| !named.contains(&id));
+            let files = fs::read_dir(tree.records.path().join("tables"))?.flatten();
+            files.filter(|file| file.file_name().to_str().is_some_and(is_leftover)).collect()
+        };
+        for file in leftovers {
+            // The last reader of a replaced file may have deleted it meanwhile.
+            fs::remove_file(file.path())
+                .or_else(|error| if file.path().exists() { Err(error) } else { Ok(()) })?;
+        }
+        self.has_leftovers = false;
+        Ok(())
     }
 
     pub fn step(&mut self, tree: &Tree) -> fjall::Result<()> {
@@ -76,7 +99,7 @@ impl Replaced {
         if self.files.front().is_some_and(|(seqno, _)| *seqno == tree.db.seqno()) {
             // fjall keeps the last two versions of the tree, and an idle store makes no new ones. This no-op move
             // creates a version, which releases an old one.
-            tree.move_run(1, 1)?;
+            tree.move_runs(1, 1)?;
         }
         let (oldest_read, mut bytes) = (self.forget_old_versions(tree)?, 0);
         while bytes < STEP_BYTES
@@ -119,7 +142,8 @@ mod tests {
         let store = open();
         let links: Vec<_> = replaced.held.iter().map(|file| file.metadata().unwrap().nlink()).collect();
         assert_eq!(links, [0, 0], "fjall has deleted them, and they are still open");
-        replaced.step(&Tree { db: store.db.clone(), records: store.records.clone() }).unwrap();
+        let (dir, db, records) = (directory.path().to_owned(), store.db.clone(), store.records.clone());
+        replaced.step(&Tree { dir, db, records }).unwrap();
         assert_eq!(replaced.held.len(), 1);
     }
 }

@@ -1,5 +1,9 @@
+mod short_disk;
+
 use super::*;
+use crate::record::{Prefix, RECORDS_ID};
 use crate::{Options, Store};
+use std::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 const KEYS: u64 = 32;
@@ -28,8 +32,19 @@ fn runs(store: &Store) -> usize {
 fn open_by_hand(dir: &Path) -> (Store, Compactor) {
     let mut store = Store::open(dir, Options::default()).unwrap();
     store._compaction = Some(Background::start("none", drop).unwrap());
-    let compactor = Compactor::new(&store.db, &store.records, store.generations.clone());
+    let tree = Tree { dir: dir.to_owned(), db: store.db.clone(), records: store.records.clone() };
+    let compactor = Compactor::new(tree, store.generations.clone(), store.room.clone());
     (store, compactor)
+}
+
+/// Sizes the disk so that it now has this many bytes free.
+fn leave_free(compactor: &Compactor, bytes: u64) {
+    *compactor.room.disk_bytes.lock().unwrap() = Some(bytes_on_disk(&compactor.tree.dir) + bytes);
+}
+
+/// Sizes the disk so that it now has this much room for merges.
+fn leave_room(compactor: &Compactor, bytes: u64) {
+    leave_free(compactor, compactor.space().reserve + bytes);
 }
 
 /// Each run overwrites and deletes older records, while merges run, are interrupted, or lack disk space.
@@ -40,7 +55,6 @@ fn the_newest_value_wins_however_runs_move() {
     let mut model = BTreeMap::new();
     for start in 0..6_u64 {
         let (store, mut compactor) = open_by_hand(directory.path());
-        let room = if start == 3 { store.records.disk_space() * 3 / 4 } else { u64::MAX };
         for run in 12 * start..12 * (start + 1) {
             let change = |n: u64| {
                 let key = xxh3_64(&(run << 32 | n).to_be_bytes()) % ALL;
@@ -51,8 +65,11 @@ fn the_newest_value_wins_however_runs_move() {
             store.commit(batch, false).unwrap();
             model.extend(changes);
             store.records.rotate_memtable_and_wait().unwrap();
-            compactor.merge_first_level(room).unwrap();
-            compactor.step(room).unwrap();
+            if start == 3 {
+                leave_room(&compactor, store.records.disk_space() * 3 / 2);
+            }
+            compactor.merge_first_level().unwrap();
+            compactor.step().unwrap();
             for (key, value) in model.iter().step_by(97) {
                 assert_eq!(
                     store.get(0, key).unwrap().as_deref(),
@@ -72,7 +89,7 @@ fn add_run(store: &Store, compactor: &Compactor, keys: u32, value: &[u8]) {
     store.commit(keys.iter().map(|key| (0, &key[..], Some(value))), false).unwrap();
     store.records.rotate_memtable().unwrap();
     wait_until("it is flushed", || store.records.tree.sealed_memtable_count() == 0);
-    compactor.tree.merge(0, 1, None).unwrap();
+    compactor.tree.merge(0, 1, None, None).unwrap();
 }
 
 /// The last level has two runs, which take seconds to merge.
@@ -80,15 +97,15 @@ fn with_a_long_merge(dir: &Path) -> (Store, Compactor) {
     let (store, mut compactor) = open_by_hand(dir);
     for keys in [1, 400_000] {
         add_run(&store, &compactor, keys, b"old");
-        compactor.step(u64::MAX).unwrap();
+        compactor.step().unwrap();
     }
     assert!(compactor.merges.contains_key(&LAST));
     (store, compactor)
 }
 
-fn settle(compactor: &mut Compactor, room: u64) {
+fn settle(compactor: &mut Compactor) {
     wait_until("merges end", || {
-        compactor.step(room).unwrap();
+        compactor.step().unwrap();
         compactor.hurry_down_to(LAST);
         compactor.merges.is_empty()
     });
@@ -100,27 +117,10 @@ fn no_run_moves_to_a_level_that_is_being_merged() {
     let (store, mut compactor) = with_a_long_merge(directory.path());
     let large = vec![7; 24 << 20];
     add_run(&store, &compactor, 1, &large);
-    assert_eq!(compactor.shape(u64::MAX).destination(LEVELS), Some(LAST));
-    compactor.step(u64::MAX).unwrap();
-    compactor.merges.remove(&LAST).into_iter().for_each(|merge| merge.result.recv().unwrap().unwrap());
+    assert_eq!(compactor.shape().destination(LEVELS), Some(LAST));
+    compactor.step().unwrap();
+    compactor.merges.remove(&LAST).into_iter().for_each(|merge| _ = merge.result.recv().unwrap().unwrap());
     assert!(store.get(0, &[0; 4]).unwrap().unwrap() == large);
-}
-
-#[test]
-fn overwritten_records_leave_a_disk_that_has_no_room_to_merge_all_runs() {
-    let directory = tempfile::tempdir().unwrap();
-    let (store, mut compactor) = open_by_hand(directory.path());
-    add_run(&store, &compactor, 100, &[0; 10_000]);
-    settle(&mut compactor, u64::MAX);
-    for (room, is_enough) in [(0, false), (800_000, true)] {
-        for value in 1..=8 {
-            add_run(&store, &compactor, 100, &[value; 4_000]);
-            compactor.merge_first_level(room).unwrap();
-            settle(&mut compactor, 0);
-            assert!(store.get(0, &[0; 4]).unwrap().unwrap()[..] == [value; 4_000]);
-        }
-        assert_eq!(compactor.shape(room).levels[LAST].bytes < 500_000, is_enough);
-    }
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn closing_breaks_a_merge_off_and_a_start_begins_it_again() {
     assert!(!scrub::is_suspect(directory.path()));
     let (store, mut compactor) = open_by_hand(directory.path());
     assert_eq!(runs(&store), 2);
-    settle(&mut compactor, u64::MAX);
+    settle(&mut compactor);
     assert_eq!((runs(&store), counts(&store)), (1, [400_000, 0, 0]));
 }
 
@@ -173,14 +173,14 @@ fn a_flushed_memtable_is_freed_once_nobody_reads_it() {
     let reader = store.db.snapshot();
     flush(&store, 0);
     store.commit([], false).unwrap();
-    compactor.step(u64::MAX).unwrap();
+    compactor.step().unwrap();
     assert_eq!(fjall::Readable::len(&reader, &store.records).unwrap(), 2, "the record and the header");
     drop(reader);
-    wait_until("it is freed", || compactor.step(u64::MAX).map(|()| memtable.strong_count() == 0).unwrap());
+    wait_until("it is freed", || compactor.step().map(|()| memtable.strong_count() == 0).unwrap());
 }
 
-fn bytes_on_disk(store: &Store) -> u64 {
-    let files = std::fs::read_dir(store.records.path().join("tables")).unwrap();
+pub fn bytes_on_disk(dir: &Path) -> u64 {
+    let files = std::fs::read_dir(dir.join(format!("keyspaces/{RECORDS_ID}/tables"))).unwrap();
     files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum()
 }
 
@@ -189,10 +189,10 @@ fn an_idle_store_frees_the_disk_of_each_cleared_shard() {
     let directory = tempfile::tempdir().unwrap();
     let store = Store::open(directory.path(), Options::default()).unwrap();
     (0..6).for_each(|number| flush(&store, number));
-    let before = bytes_on_disk(&store);
+    let before = bytes_on_disk(directory.path());
     for (shard, percent) in [(1, 70), (2, 37)] {
         store.clear(&[shard]).unwrap();
-        wait_until("files are deleted", || bytes_on_disk(&store) < before * percent / 100);
+        wait_until("files are deleted", || bytes_on_disk(directory.path()) < before * percent / 100);
     }
     drop(store);
     let store = Store::open(directory.path(), Options::default()).unwrap();
@@ -221,7 +221,7 @@ fn a_staged_copy_survives_merges_and_then_replaces_its_shard() {
     let (store, compactor) = open_by_hand(directory.path());
     stage(&store, b'a');
     flush(&store, 0);
-    compactor.tree.merge(0, 1, None).unwrap();
+    compactor.tree.merge(0, 1, None, None).unwrap();
     assert_eq!(counts(&store), [KEYS; 3]);
     store.commit_and_switch([], &[0]).unwrap();
     assert_eq!(first_key_bytes(&store), [b'a'; 8]);
@@ -252,28 +252,19 @@ fn an_abandoned_staged_copy_never_becomes_visible_and_leaves_the_disk() {
     assert_eq!(first_key_bytes(&store), [b'c'; 8]);
 }
 
-/// The replaced records share their file with other shards, so only a merge can drop them.
+/// fjall may merge files before the store has read the generations.
 #[test]
-fn an_idle_store_on_a_short_disk_drops_what_a_staged_copy_has_replaced() {
+fn a_merge_drops_nothing_until_the_generations_are_read() {
     let directory = tempfile::tempdir().unwrap();
-    let (store, mut compactor) = open_by_hand(directory.path());
-    let flush_to = |number, level| {
-        flush(&store, number);
-        compactor.tree.merge(0, 1, None).unwrap();
-        compactor.tree.move_run(1, level).unwrap();
-    };
-    // fjall itself moves a store's first file to the last level.
-    flush(&store, 0);
-    flush_to(1, LAST);
-    compactor.tree.merge(LAST, LAST, None).unwrap();
-    stage(&store, b'a');
-    flush_to(2, LAST - 1);
-    store.commit_and_switch([], &[0]).unwrap();
-    add_run(&store, &compactor, 1, b"new");
-    let room = store.records.disk_space() * 3 / 4;
-    compactor.step(room).unwrap();
-    assert_eq!(in_any_generation(&store), 9);
-    assert_eq!(counts(&store), [9, 3 * KEYS, 3 * KEYS]);
+    let (store, compactor) = open_by_hand(directory.path());
+    store.clear(&[1]).unwrap();
+    (0..2).for_each(|number| flush(&store, number));
+    drop((compactor, store));
+    let (db, records) =
+        crate::store::open_database(directory.path(), &Options::default(), Arc::default()).unwrap();
+    records.major_compact().unwrap();
+    assert_eq!(records.prefix(1_u16.to_be_bytes()).count() as u64, 2 * KEYS);
+    drop((records, db));
 }
 
 /// Releases up to 0.10.0 clear a shard by taking its next generation.
@@ -285,17 +276,6 @@ fn an_earlier_release_does_not_clear_its_way_to_an_abandoned_copy() {
     for generation in 1..1_000 {
         assert!(store.records.prefix(Prefix { shard: 0, generation }.encode()).next().is_none());
     }
-}
-
-#[test]
-fn a_large_shard_leaves_a_disk_that_has_no_room_for_a_merge() {
-    let directory = tempfile::tempdir().unwrap();
-    let (store, mut compactor) = open_by_hand(directory.path());
-    flush(&store, 0);
-    add_run(&store, &compactor, 70, &vec![0; 1 << 20]);
-    store.clear(&[0]).unwrap();
-    wait_until("a file is deleted", || compactor.step(0).map(|()| bytes_on_disk(&store) < 16 << 20).unwrap());
-    assert_eq!(counts(&store), [0, KEYS, KEYS]);
 }
 
 #[test]

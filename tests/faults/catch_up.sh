@@ -3,7 +3,8 @@
 # exceed its memory, and pod 2 may use a disk of twice the data and 1 GiB. Then pod 1 is killed, and pod 2 must have every order.
 #   [ORDERS=1000000] [ITEMS=1000] [KILLS=0] [OLD=OLD_KASSA] tests/faults/catch_up.sh [KASSA [PORT]]
 #
-# ORDERS are missed, and are spread over ITEMS. Pod 2 is killed at KILLS random moments of its catch-up.
+# ORDERS are missed, and are spread over ITEMS. They must exceed what the leaders keep, so that pod 2 needs snapshots.
+# Pod 2 is killed at KILLS random moments of its catch-up.
 # With OLD, pod 2 first misses as many orders, is killed in the middle of a snapshot, and catches up with that older release.
 # RATE is the number of purchases a second during the catch-up, and PATIENCE_S limits each wait.
 # shellcheck source=tests/faults/pods.sh
@@ -32,8 +33,6 @@ kill_pod_2() {
   kill_pods 2
 }
 
-# A compaction may delete a file that `du` has listed.
-disk_mib() { { du -sm "$data/pod-$1/disk" 2>/dev/null || true; } | cut -f 1; }
 disk_peak_mib=0
 note_disk() {
   local mib
@@ -117,15 +116,6 @@ catch_up() {
   echo "the pods have used up to ${peaks_mib[*]} MiB of memory"
   [ "$disk_peak_mib" -le $((2 * data_mib + 1024)) ] || fail 'pod 2 needs too large a disk'
   for pod in 0 1 2; do [ "${peaks_mib[pod]}" -le "$KASSA_LIMITS_MEMORY_MB" ] || fail "pod $pod has exceeded its memory"; done
-}
-
-# Pod 2 must lead all shards, since only a leader's records are read.
-has_every_order() {
-  local found operator=(--url "http://127.0.0.1:$((port + 102))")
-  "$kassa" audit "${operator[@]}" >"$work/said" 2>&1 || fail "$(cat "$work/said")"
-  found=$("$kassa" export orders --format jsonl "${operator[@]}" 2>"$work/said" | wc -l) || fail "$(cat "$work/said")"
-  [ "$found" = "$acknowledged" ] || fail "$1, pod 2 has $found orders instead of $acknowledged"
-  echo "$1, pod 2 has all $found orders, and the audit is clean"
 }
 
 for pod in "${pods[@]}"; do start_pod "$pod" ''; done

@@ -13,19 +13,20 @@ stock_mugs() {
   eventually put "http://127.0.0.1:$port/v1/items/mug/adjustments/1" '{"count": 1000000000, "reason": ""}' --fail
 }
 
-# sell_large_orders ORDERS CUSTOMERS: sells mugs through pod 0 to the customers c0, c1, …, and prints the ids of the orders.
+# sell_large_orders ORDERS CUSTOMERS [FIRST]: sells mugs through pod 0 to the customers c0, c1, …, and prints the ids of the
+# orders. Their numbers begin at FIRST.
 sell_large_orders() {
-  local batch
+  local batch first=${3:-0}
   head -c $(($1 * large_order_bytes * 3 / 4)) /dev/urandom | base64 -w "$large_order_bytes" |
-    jq -cRn --argjson customers "$2" '[inputs] | to_entries
-      | map({customer: "c\(.key % $customers)", id: "large-\(.key)", payment: "external",
+    jq -cRn --argjson customers "$2" --argjson number "$first" '[inputs] | to_entries
+      | map({customer: "c\(.key % $customers)", id: "large-\($number + .key)", payment: "external",
              lines: [{sku: "mug", quantity: 1}], metadata: {note: .value}})
       | range(0; length; 128) as $first | {orders: .[$first:$first + 128]}' | split -l 1 -a 4 - "$work/batch-"
   for batch in "$work"/batch-*; do
     eventually sells_batch "$batch"
     rm "$batch"
   done
-  seq -f 'large-%.0f' 0 $(($1 - 1))
+  seq -f 'large-%.0f' "$first" $((first + $1 - 1))
 }
 sells_batch() {
   curl -fs --json "@$1" "http://127.0.0.1:$port/v1/orders" | jq -e '.refused == []'
@@ -45,6 +46,26 @@ pause_after() {
     kill -STOP "$1"
   done
 }
+
+# Restarts pods 0 and 1 of pods.sh, which then no longer have the entries that pod 2 has missed, up to their last checkpoints.
+forget_missed_entries() {
+  kill_pods 0 1
+  start_pod 0 ''
+  start_pod 1 ''
+  patiently are_ready
+}
+
+# Pod 2 of pods.sh must lead all shards, since only a leader's records are read. $1 says when, and $acknowledged how many.
+has_every_order() {
+  local found operator=(--url "http://127.0.0.1:$((port + 102))")
+  "$kassa" audit "${operator[@]}" >"$work/said" 2>&1 || fail "$(cat "$work/said")"
+  found=$("$kassa" export orders --format jsonl "${operator[@]}" 2>"$work/said" | wc -l) || fail "$(cat "$work/said")"
+  [ "$found" = "$acknowledged" ] || fail "$1, pod 2 has $found orders instead of $acknowledged"
+  echo "$1, pod 2 has all $found orders, and the audit is clean"
+}
+
+# A compaction may delete a file that `du` has listed.
+disk_mib() { { du -smD "$data/pod-$1/disk" 2>/dev/null || true; } | cut -f 1; }
 
 # drain POD [--undo]
 drain() { "$kassa" drain --pod "$@" --url "http://127.0.0.1:$((port + 100))" >/dev/null; }

@@ -10,16 +10,12 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/faults/outage.sh
 . "$(dirname "$0")/outage.sh"
+# shellcheck source=tests/faults/images.sh
+. "$(dirname "$0")/images.sh"
 
-PATH=$PATH:/usr/sbin:/sbin
 pods=()
 buyers=()
 operator=(--url "http://127.0.0.1:$((port + 100))")
-
-skip() {
-  echo "SKIPPED: no power is cut, since $*"
-  exit 0
-}
 
 kill_pods() {
   if [ ${#pods[@]} -gt 0 ]; then { kill -9 "${pods[@]}"; wait "${pods[@]}"; } 2>/dev/null || true; fi
@@ -29,49 +25,15 @@ kill_pods() {
 remove_disks() {
   kill_pods
   if [ ${#buyers[@]} -gt 0 ]; then kill "${buyers[@]}" 2>/dev/null || true; fi
-  for disk in "$work"/disk-?; do
-    if mountpoint -q "$disk"; then umount "$disk"; fi
-  done
+  unmount_disks
   rm -rf "$work"
 }
 trap remove_disks EXIT
 
-mount_disk() { mount -o loop "$work/image-$1" "$work/disk-$1"; }
-
-# Shutting down any other file system would destroy the machine's unsaved work. So the descriptor that gets the request must
-# first prove to be on the loop device of this image.
-shut_down_disk() {
-  python3 - "$work/image-$1" "$work/disk-$1" <<'PYTHON'
-import fcntl, os, pathlib, struct, sys
-
-EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH = 0x8004587D, 2
-image, disk = sys.argv[1:]
-descriptor = os.open(disk, os.O_RDONLY)
-device = os.fstat(descriptor).st_dev
-backing = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/loop/backing_file")
-if not (backing.exists() and os.path.samefile(backing.read_text().rstrip("\n"), image)):
-    sys.exit(f"{disk} is not on {image}, and is left alone")
-fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, struct.pack("I", EXT4_GOING_FLAGS_NOLOGFLUSH))
-PYTHON
-}
-
-is_detached() { [ -z "$(losetup --associated "$work/image-$1")" ]; }
-
-# A killed process leaves its unsynced writes in the page cache, which the shutdown then drops. The control file proves that.
 cut_power() {
   for pod in 0 1 2; do kill -0 "${pods[pod]}" || fail "pod $pod has ended by itself"; done
   kill_pods
-  for pod in 0 1 2; do
-    echo 'never synced' >"$work/disk-$pod/control"
-    shut_down_disk "$pod"
-  done
-  for pod in 0 1 2; do
-    umount "$work/disk-$pod"
-    eventually is_detached "$pod"
-    mount_disk "$pod"
-    if grep -qs 'never synced' "$work/disk-$pod/control"; then fail "disk $pod has kept a file that was never synced"; fi
-    rm -f "$work/disk-$pod/control"
-  done
+  for pod in 0 1 2; do cut_power_of "$pod"; done
 }
 
 # start_pod POD BYTES: checkpoints begin when the log has so many bytes.
@@ -107,11 +69,14 @@ has_lost_nothing() {
   "$kassa" audit "${operator[@]}" >"$work/said" 2>&1 || fail "$(cat "$work/said")"
 }
 
-# Pod 2 has earlier orders of the customer c0, and misses far more of them than the logs keep.
+# Pod 2 has earlier orders of the customer c0, and misses far more of them. The others restart, and so keep no entries for it.
 cut_during_snapshot() {
   local missed=${MISSED:-32768} before
   { kill -9 "${pods[2]}" && wait "${pods[2]}"; } 2>/dev/null || true
   sell_large_orders "$missed" 1 | sed 's|^|200 /|' >"$work/answers-large"
+  kill_pods
+  for pod in 0 1; do start_pod "$pod" 65536; done
+  for pod in 0 1; do eventually ready "$pod"; done
   before=$(sent_bytes)
   start_pod 2 65536
   pause_after "${pods[2]}" $((missed * large_order_bytes * (30 + RANDOM % 30) / 100))
@@ -126,13 +91,9 @@ let_pod_2_lead() {
   eventually leads_all 2
 }
 
-[ "$(id -u)" = 0 ] || skip 'only root can mount an image'
-for program in mkfs.ext4 losetup python3; do command -v "$program" >/dev/null || skip "$program is missing"; done
 for pod in 0 1 2; do
-  mkdir -p "$work/disk-$pod" "$data/pod-$pod"
-  truncate -s 1G "$work/image-$pod"
-  mkfs.ext4 -q -J size=16 "$work/image-$pod"
-  mount_disk "$pod" || skip 'no loop device can be mounted here'
+  mkdir -p "$data/pod-$pod"
+  make_disk "$pod" 1024
 done
 touch "$work/up"
 

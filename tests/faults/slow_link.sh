@@ -6,7 +6,7 @@
 #
 # Pod 2 lacks ORDERS orders of 1 KB. What it needs is measured on a fast link:
 #   entries    It has missed a few orders of each shard. It needs what the leaders have sent to pod 1 meanwhile.
-#   snapshot   It has missed the orders of one customer, and has 256 MiB. It needs the records that a refill brings.
+#   snapshot   It has missed the orders of one customer, and its peers have restarted. It needs the records that a refill brings.
 #   refill     It has lost its disk, and needs those records too.
 PATH=$PATH:/usr/sbin:/sbin
 if [ "${1:-}" != --in-namespace ]; then
@@ -73,8 +73,6 @@ over_slow_link() {
 }
 
 case_entries() {
-  # Without a checkpoint, the logs keep all entries.
-  local -x KASSA_LIMITS_LOG_BYTES_MAX=$((64 << 20))
   form
   kill_pods 2
   drain 1
@@ -87,12 +85,14 @@ case_entries() {
 }
 
 case_snapshot() {
-  local -x KASSA_LIMITS_MEMORY_MB=256
+  # Checkpoints run all the time, so a restart keeps next to none of the entries.
+  local -x KASSA_LIMITS_MEMORY_MB=256 KASSA_LIMITS_LOG_BYTES_MAX=65536
   form
   eventually put "http://127.0.0.1:$port/v1/customers/c0/orders/first" \
     '{"lines": [{"sku": "mug", "quantity": 1}], "payment": "external"}' --fail
   kill_pods 2
   sell_large_orders "$orders" 1 >/dev/null
+  forget_missed_entries
   over_slow_link start_pod 2 ''
   measure_records
 }

@@ -66,6 +66,15 @@ pub struct Status {
     /// The configured peers that belong to another cluster. This field is set outside the node's state machine.
     #[serde(default)]
     pub foreign: Vec<u8>,
+    /// A shard whose snapshot waits for room on this pod's disk. If the shard only moves here, the pod is ready all the same.
+    #[serde(default)]
+    pub waits_for_room: Option<String>,
+}
+
+/// Says of a pod that its disk lacks the room for a snapshot of `shard`.
+#[must_use]
+pub fn waits_for_room(shard: &str) -> String {
+    format!("waits for room on its disk, to take a copy of {shard}: free some space, or enlarge the disk")
 }
 
 /// What a pod knows of the cluster's size.

@@ -139,7 +139,7 @@ pub struct Limits {
     /// A cart shard counts as large if this many of its hash buckets hold carts. To compare itself with a peer, a large shard
     /// probes for differences before it lists its carts.
     pub orders_large_buckets: usize,
-    /// The memory for log entries that the shards together keep beyond their history, for peers that are catching up.
+    /// The memory for log entries that the shards together keep beyond their history, for peers that are absent or catching up.
     pub retained_bytes_max: usize,
     /// The memory for all snapshots that this pod is sending, beside the chunks on the links.
     pub walks_bytes_max: usize,
@@ -204,7 +204,7 @@ impl Default for Limits {
             backfill_step_orders: 64,
             untold_max: 128,
             order_edits_max: order::EDITS_MAX,
-            // With 24 shards, this holds about 100,000 checkouts. So a restarted pod catches up without a snapshot.
+            // With 24 shards, this holds about 100,000 checkouts.
             history_bytes_max: 2 * paxos::HISTORY_BYTES_MAX,
             journal_entries_max: eventual::JOURNAL_ENTRIES_MAX,
             orders_asked_min: eventual::ASKED_MIN,

@@ -1,6 +1,6 @@
 //! Logs changes of the pod's leadership and readiness, and slow rounds. Each event gets one line.
 
-use kassa_contract::status::{Status, WaitingStatus};
+use kassa_contract::status::{Status, WaitingStatus, waits_for_room};
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +11,8 @@ use tracing::{info, warn};
 const LONG_ROUND: Duration = Duration::from_millis(250);
 /// For this time after a warning about a long round, another round is logged only if it takes at least twice as long.
 const LONG_ROUNDS_APART: Duration = Duration::from_secs(10);
+/// A wait for room on the disk is logged only if the last one has ended this long before.
+const WAITS_APART: Duration = Duration::from_secs(60);
 
 /// How long the parts of a round took.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,6 +32,8 @@ pub struct EventLog {
     waiting: BTreeMap<u8, Option<String>>,
     not_ready: Option<Vec<String>>,
     too_wide: Option<String>,
+    /// When the pod was last seen to wait for room on its disk.
+    waited_for_room: Option<Instant>,
     /// The start and the duration of the last round that caused a warning.
     long_round: Option<(Instant, Duration)>,
 }
@@ -57,8 +61,8 @@ impl EventLog {
         is_due
     }
 
-    /// Logs the leaderships gained and lost since the last call. Warns of empty pods that will be refilled automatically, and of
-    /// a cluster with more pods than shards.
+    /// Logs the leaderships gained and lost since the last call. Warns of empty pods that will be refilled automatically, of
+    /// a cluster with more pods than shards, and of a disk without room for a snapshot.
     pub fn log_changes(&mut self, status: &Status) {
         for line in self.lines(status) {
             info!("{line}");
@@ -75,7 +79,15 @@ impl EventLog {
         let is_new = |waiting: &&WaitingStatus| before.get(&waiting.pod) != Some(&waiting.held_up);
         let was_too_wide = std::mem::replace(&mut self.too_wide, status.plan.too_wide());
         let too_wide = self.too_wide.clone().filter(|_| self.too_wide != was_too_wide);
-        counted.filter(is_new).map(ToString::to_string).chain(too_wide).collect()
+        let no_room = self.lack_of_room(status, Instant::now());
+        counted.filter(is_new).map(ToString::to_string).chain(too_wide).chain(no_room).collect()
+    }
+
+    /// A warning if the pod has begun to wait for room. On a short disk, waits and snapshots take turns, and count as one wait.
+    fn lack_of_room(&mut self, status: &Status, now: Instant) -> Option<String> {
+        let shard = status.waits_for_room.as_ref()?;
+        let is_new = self.waited_for_room.replace(now).is_none_or(|at| now - at >= WAITS_APART);
+        is_new.then(|| format!("this pod {}", waits_for_room(shard)))
     }
 
     fn lines(&mut self, status: &Status) -> Vec<String> {
@@ -215,6 +227,18 @@ mod tests {
         ] {
             let (began, took) = (start + Duration::from_secs(at_s), Duration::from_millis(took_ms));
             assert_eq!(log.should_log_round(began, took), is_logged, "at {at_s} s");
+        }
+    }
+
+    #[test]
+    fn a_wait_for_room_is_logged_once_although_snapshots_interrupt_it() {
+        let (mut log, began) = (EventLog::new(PodId(0)), Instant::now());
+        for (seconds, waits, is_logged) in
+            [(0, false, false), (1, true, true), (2, false, false), (50, true, false), (200, true, true)]
+        {
+            let status = Status { waits_for_room: waits.then(|| "stock/1".to_owned()), ..Status::default() };
+            let line = log.lack_of_room(&status, began + Duration::from_secs(seconds));
+            assert_eq!(line.is_some_and(|it| it.contains("waits for room")), is_logged, "after {seconds} s");
         }
     }
 }

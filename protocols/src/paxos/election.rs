@@ -121,8 +121,7 @@ impl Replica {
     pub(super) fn step_down(&mut self, now: Time) {
         let led_or_stood = matches!(self.role, Role::Leader(_) | Role::Candidate(_));
         self.role = Role::Follower;
-        // Stop tracking peers that are catching up: they will ask the next leader.
-        self.release_retained();
+        self.release_for_connected();
         self.peers.iter_mut().for_each(|peer| peer.sent_max = None);
         if led_or_stood {
             self.stand_at = now + self.election_timeout(now) + self.stagger();

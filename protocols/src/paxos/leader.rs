@@ -78,6 +78,7 @@ impl Replica {
         entries.push(Entry { time: stamp, body: Body::Lead(ballot) });
         self.adopt(ballot, entries);
         self.follow_members(now);
+        self.keep_for_all_members(now);
         self.vote_for_own_log();
     }
 

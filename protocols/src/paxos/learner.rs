@@ -58,6 +58,7 @@ impl Replica {
         {
             self.apply(entry);
         }
+        self.release_expired(now);
         if self.log.applied() < self.committed && self.arriving.is_none() {
             self.ask(now, from);
         }
@@ -103,7 +104,7 @@ impl Replica {
         let applied = self.log.applied();
         match self.log.chosen_from(index, self.answer_bytes_max) {
             Some(entries) => {
-                self.answered_catch_up(from, index, index + entries.len() as u64);
+                self.answered_catch_up(now, from, index, index + entries.len() as u64);
                 if !entries.is_empty() {
                     // There is no need to wait for the local fsync: chosen entries are already durable on a majority.
                     self.out

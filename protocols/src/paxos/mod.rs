@@ -374,9 +374,8 @@ impl Replica {
             self.peers[i].snapshot_at = now;
             self.greet(i);
             self.prepare(now, Some(peer));
-        } else {
-            self.snapshot_given_up(now, peer);
         }
+        self.keep_by_link(now, i);
         if !up && peer == self.promised.pod() && self.promised.round > 0 {
             self.suspect = true;
             let soon = now + Span(self.config.timing.stagger.0 * self.rank() as u64);

@@ -1,6 +1,7 @@
 //! A replica's peers: the other members named in its log, and the learners.
 
 use super::Replica;
+use super::retention::Kept;
 use crate::ids::{Member, PodId};
 use crate::time::{Span, Time};
 
@@ -36,8 +37,7 @@ pub(super) struct Peer {
     pub resends: u8,
     /// The earliest time at which the peer may get another snapshot.
     pub snapshot_at: Time,
-    /// The first log index to keep for the peer.
-    pub wants_from: Option<u64>,
+    pub kept: Option<Kept>,
 }
 
 impl Peer {

@@ -125,7 +125,7 @@ impl Replica {
             peer.sent = peer.acked;
             peer.resends = RESEND_DOUBLINGS_MAX.min(peer.resends + 1);
         }
-        self.keep_entries_after(i, accepted);
+        self.keep_entries_after(now, i, accepted);
     }
 
     /// Handles a peer's report of a gap, by resending the entries after `accepted`.
@@ -140,7 +140,7 @@ impl Replica {
         // `acked` may decrease here, because a new leader starts by assuming that each peer has the chosen prefix.
         peer.acked = accepted.min(leader.last);
         peer.sent = peer.acked;
-        self.keep_entries_after(i, accepted);
+        self.keep_entries_after(now, i, accepted);
     }
 
     /// Sets how many entries lagging members may receive until the next heartbeat. There is no limit if nothing was

@@ -91,6 +91,14 @@ mod tests {
     }
 
     #[test]
+    fn a_ready_pod_to_which_no_shard_can_move_is_a_problem() {
+        let mut full = pod(0, vec![shard(9, Some(1), false)]);
+        full.waits_for_room = Some("stock/3".to_owned());
+        let said = judge(&survey(vec![full], None));
+        assert!(said.contains("\n  pod 0 waits for room on its disk, to take a copy of stock/3"), "{said}");
+    }
+
+    #[test]
     fn without_reports_the_other_pods_are_judged_by_their_links() {
         let mut asked = pod(0, vec![shard(9, Some(1), false)]);
         (asked.plan.pods, asked.peers) = (3, [1, 2].map(|pod| PeerStatus { pod, up: true }).into());

@@ -1,7 +1,7 @@
 //! Configures and starts the product's node for the simulator, and re-exports the node's types.
 
 use crate::disk::Disk;
-use crate::scenario::{NGINX_TIMEOUT_US, Replication, SHORT_LOG, Scenario};
+use crate::scenario::{NGINX_TIMEOUT_US, Replication, SHORT_HISTORY, SHORT_LOG, Scenario};
 use kassa_contract::level::Level;
 pub use kassa_contract::request::{Outcome, Request};
 pub use kassa_contract::status::Status;
@@ -34,13 +34,13 @@ const fn small_if_short(scenario: &Scenario, usual_bytes: usize) -> usize {
 }
 
 /// The memory that a pod may take for peers that catch up: for retained entries, and for the snapshots that it sends. Both are
-/// below a seed's data if pods are small.
+/// below a seed's data if pods are small. Pods with a short history retain little too, so that absent pods need snapshots.
 pub fn catch_up_bytes_max(scenario: &Scenario) -> (usize, usize) {
     let Limits { retained_bytes_max, walks_bytes_max, .. } = Limits::default();
-    if scenario.conditions.are_pods_small {
-        (64 << 10, 24 << 10)
-    } else {
-        (retained_bytes_max, walks_bytes_max)
+    match scenario.history_bytes_max {
+        _ if scenario.conditions.are_pods_small => (64 << 10, 24 << 10),
+        SHORT_HISTORY => (16 << 10, walks_bytes_max),
+        _ => (retained_bytes_max, walks_bytes_max),
     }
 }
 

@@ -10,27 +10,27 @@ use crate::world::World;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-const AWAY: usize = 2;
-const SECOND_US: u64 = 1_000_000;
+pub const AWAY: usize = 2;
+pub const SECOND_US: u64 = 1_000_000;
 /// The rate of a thin link, in bytes a second.
-const RATE: u64 = 30_000;
+pub const RATE: u64 = 30_000;
 
-fn steady() -> Scenario {
+pub fn steady() -> Scenario {
     Scenario { shards: 4, ..Scenario::steady(Replication::Paxos, Replication::Quorum) }
 }
 
-fn world(scenario: Scenario, seed: u64) -> World {
+pub fn world(scenario: Scenario, seed: u64) -> World {
     let mut world = World::with_faults(scenario, Vec::new(), ChaCha8Rng::seed_from_u64(seed), talks());
     world.weather.settles_by(u64::MAX / 2);
     world
 }
 
-fn run(world: &mut World, span_us: u64) {
+pub fn run(world: &mut World, span_us: u64) {
     until(world, world.now_us + span_us, |_| false).expect("nothing spins");
 }
 
 /// Runs until all pods but the absent one are ready and all shards commit, and returns how long that took.
-fn recovery_us(world: &mut World, within_us: u64) -> u64 {
+pub fn recovery_us(world: &mut World, within_us: u64) -> u64 {
     let began_us = world.now_us;
     loop {
         run(world, 10_000);
@@ -109,7 +109,7 @@ fn a_distant_pod_that_was_cut_off_deposes_no_leader() {
 }
 
 /// A cluster whose clients have shopped while a pod was away, and are done.
-fn after_an_absence(scenario: Scenario) -> World {
+pub fn after_an_absence(scenario: Scenario) -> World {
     let mut world = world(Scenario { operations: 3_000, users: 40, items: 40, ..scenario }, 7);
     run(&mut world, SECOND_US);
     world.absent = Some(AWAY);
@@ -120,30 +120,25 @@ fn after_an_absence(scenario: Scenario) -> World {
     world
 }
 
-#[test]
-fn a_small_pod_catches_up_on_more_than_its_memory_holds() {
-    let conditions = Conditions { are_pods_small: true, ..Conditions::default() };
-    let mut world = after_an_absence(Scenario { conditions, ..steady() });
-    world.start(AWAY);
-    recovery_us(&mut world, 5 * SECOND_US);
-    assert!(world.counts.copies >= 6, "most shards need a snapshot");
+/// Restarts the pods that run, which then lack the entries that they have kept for the absent one.
+pub fn forget_missed_entries(mut world: World) -> World {
+    world.absent = Some(AWAY);
+    for pod in (0..world.pods.len()).filter(|&pod| pod != AWAY) {
+        world.kill(pod, false, 0);
+        world.start(pod);
+    }
+    run(&mut world, 5 * SECOND_US);
+    world.absent = None;
+    world
 }
 
 #[test]
-fn a_pod_without_room_for_a_snapshot_waits_and_says_so() {
-    let mut world = after_an_absence(steady());
-    world.pods[AWAY].disk.set_room(Some(100));
+fn a_small_pod_catches_up_on_more_than_its_memory_holds() {
+    let conditions = Conditions { are_pods_small: true, ..Conditions::default() };
+    let mut world = forget_missed_entries(after_an_absence(Scenario { conditions, ..steady() }));
     world.start(AWAY);
-    run(&mut world, 5 * SECOND_US);
-    let before = world.net.sent_bytes[AWAY];
-    run(&mut world, 5 * SECOND_US);
-    let why = world.pods[AWAY].status().expect("it runs").not_ready;
-    assert!(why.iter().any(|it| it.contains("waits for room on its disk")), "{why:?}");
-    assert_eq!(world.pods[AWAY].disk.staged_bytes(), 0, "what did not fit is deleted");
-    assert!(world.net.sent_bytes[AWAY] - before < 200_000, "its peers keep sending snapshots");
-
-    world.pods[AWAY].disk.set_room(None);
-    recovery_us(&mut world, 10 * SECOND_US);
+    recovery_us(&mut world, 5 * SECOND_US);
+    assert!(world.counts.copies >= 6, "most shards need a snapshot");
 }
 
 /// Pod 0 leads all its shards, and so sends their snapshots one after the other.
@@ -152,7 +147,8 @@ fn shards_that_need_the_returning_pod_get_their_snapshots_first() {
     const DEAD: u8 = 3;
     let four = Scenario { pods: 4, formed: 4, payment_pods: 4, stock_pods: 4, ..steady() };
     let backlog_bytes_max = Some(BACKLOG_BYTES_MAX);
-    let mut world = after_an_absence(Scenario { shards: 16, gathered: true, backlog_bytes_max, ..four });
+    let scenario = Scenario { shards: 16, gathered: true, backlog_bytes_max, ..four };
+    let mut world = forget_missed_entries(after_an_absence(scenario));
     world.absent = Some(DEAD.into());
     world.kill(DEAD.into(), false, 0);
     world.net.conditions.rates = vec![None, None, Some(2 * RATE), None];
@@ -215,7 +211,7 @@ fn returning_to_a_busy_shop(rate: u64) -> World {
 }
 
 /// The most memory that any pod now takes for retained entries, and for snapshots.
-fn catch_up_bytes(world: &World) -> (usize, usize) {
+pub fn catch_up_bytes(world: &World) -> (usize, usize) {
     let of_each = world.pods.iter().filter_map(|pod| Some(pod.node()?.catch_up_bytes()));
     of_each.fold((0, 0), |most, (retained, walks)| (most.0.max(retained), most.1.max(walks)))
 }

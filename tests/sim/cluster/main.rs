@@ -74,6 +74,8 @@ mod removed;
 mod replicas;
 mod rerouted;
 mod restored;
+mod retained;
+mod room;
 mod run;
 mod scenario;
 mod scripted;

@@ -22,7 +22,7 @@ const FEW_EDITS: usize = 2;
 pub const SHORT_LOG: usize = 8 << 10;
 pub const LONG_LOG: usize = 4 << 20;
 /// A shard keeps so few bytes of its log that a replica needs a snapshot after one second away.
-const SHORT_HISTORY: usize = 1_536;
+pub const SHORT_HISTORY: usize = 1_536;
 /// How long a real pod's shard is idle before it stops its heartbeats.
 pub const QUIET_AFTER_US: u64 = 500_000;
 /// Longer than any run.

@@ -10,7 +10,7 @@ use crate::io::{Counts, Trace};
 use crate::shards::locate::{Entity, Located};
 use kassa_contract::level::Level;
 use kassa_contract::request::NotReplaced;
-use kassa_contract::status::{PeerStatus, PlanStatus, Status};
+use kassa_contract::status::{PeerStatus, PlanStatus, Status, waits_for_room};
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
@@ -184,6 +184,7 @@ impl Node {
             lagging: self.detector.lagging().iter().map(|pod| pod.0).collect(),
             drained: self.detector.duty(me) == Duty::Drained,
             not_ready: self.not_ready(),
+            waits_for_room: self.receiving.waiting_for_room().next().map(|shard| shard.to_string()),
             peers: self.peers().into_iter().map(|pod| PeerStatus { pod: pod.0, up: is_up(pod) }).collect(),
             requests: self.router.waiting().0 as u64,
             reads_settled: self.router.reads_settled(),
@@ -204,9 +205,10 @@ impl Node {
         let unknown = self.peers().into_iter().find(|pod| pod.0 >= self.config.pods_max).map(|PodId(pod)| {
             format!("pod {pod} belongs to the cluster, and this pod has no address of it: add it to `peers`")
         });
-        let no_room = self.receiving.waits_for_room().map(|shard| {
-            format!("this pod waits for room on its disk, to take a copy of {shard}: free some space, or enlarge the disk")
-        });
+        // A shard that only moves here has all its replicas elsewhere, so its lack of room leaves the pod ready.
+        let mut without_room = self.receiving.waiting_for_room();
+        let no_room = without_room.find(|&shard| self.readiness.is_behind(shard, &self.shards));
+        let no_room = no_room.map(|shard| format!("this pod {}", waits_for_room(&shard.to_string())));
         let refill = self
             .refills
             .progress(&self.shards)

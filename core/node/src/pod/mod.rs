@@ -102,7 +102,7 @@ impl Node {
         }
         self.shards.tick(now, self.router.routes(), &mut self.out);
         self.sending.tick(now, &mut self.shards, &self.out);
-        self.receive(Receiving::tick);
+        self.receive(|receiving, pod| receiving.tick(now, pod));
         self.readiness.tick(&self.shards);
         self.place(|reconciler, replicas, detector| reconciler.tick(now, replicas, detector));
         self.refills.tick(now, &self.shards, &self.disks, self.router.routes(), &mut self.out);
@@ -320,8 +320,13 @@ impl Node {
             }
             Leads(shard) => router.routes_mut().hint(now, shard, from),
             Copy(chunk) => {
+                let shard = chunk.shard;
                 if self.receive(|receiving, pod| receiving.handle_chunk(now, from, chunk, pod)) {
                     self.readiness.fall_behind(&self.shards);
+                }
+                let is_voter = self.shards.group(shard).is_some_and(|it| it.replica().is_member());
+                if is_voter && self.receiving.needs(shard) {
+                    self.readiness.await_known_entries(shard);
                 }
             }
             Copied { shard, copy, next } => self.sending.handle_ack(now, from, (shard, copy, next), shards),

@@ -39,7 +39,7 @@ impl Node {
         node.place(|_, replicas, _| replicas.open(now));
         node.detector.follow_modules(&node.shards.plan().pods_by_module());
         node.readiness.start(now);
-        node.readiness.fall_behind(&node.shards);
+        node.shards.list().into_iter().for_each(|shard| node.readiness.await_known_entries(shard));
         node
     }
 

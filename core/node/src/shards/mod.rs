@@ -201,11 +201,17 @@ impl Shards {
         }
     }
 
-    /// Keeps the log entries that are retained for peers within their limit, at the cost of the shards that retain the most.
+    /// Keeps the log entries that are retained for peers within their limit, at the cost of the shards that retain the most. The
+    /// entries for absent members go first, since a connected peer is sure to fetch its own. Of those, a follower's go first.
     fn limit_retained(&mut self) {
         while self.retained_bytes() > self.config.limits.retained_bytes_max {
-            let largest = self.groups_mut().max_by_key(|group| group.replica().retained_bytes());
-            largest.expect("the cluster group is always here").replica_mut().release_retained();
+            let replicas = self.groups_mut().map(|group| group.replica_mut());
+            let first = replicas
+                .max_by_key(|it| (it.retains_for_absent().then(|| !it.is_leading()), it.retained_bytes()));
+            match first.expect("the cluster group is always here") {
+                replica if replica.retains_for_absent() => replica.release_for_absent(),
+                replica => replica.release_retained(),
+            }
         }
     }
 

@@ -151,7 +151,7 @@ impl Cluster {
 
     // --- Steps -------------------------------------------------------------------------------
 
-    fn step<T>(&mut self, id: PodId, step: impl FnOnce(&mut Replica, Time) -> T) -> Option<T> {
+    pub fn step<T>(&mut self, id: PodId, step: impl FnOnce(&mut Replica, Time) -> T) -> Option<T> {
         let now = self.now;
         let replica = self.pod(id).replica.as_mut()?;
         let result = step(replica, now);

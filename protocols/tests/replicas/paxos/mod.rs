@@ -37,3 +37,4 @@ mod majorities;
 mod oracle;
 mod paced;
 mod random;
+mod retention;

@@ -12,14 +12,17 @@ use std::collections::BTreeMap;
 const ARRIVING_MAX: usize = 4;
 /// A snapshot makes way for another one if its sender has been silent for this long.
 const STALLED_AFTER: Span = Span::from_millis(10_000);
-/// After a snapshot has filled the disk, no other begins for this long, unless the disk gets more room than that one had.
+/// After a snapshot has found no room, the pod does not ask for that shard for this long, unless the disk gets more room.
 const NO_ROOM_PAUSE: Span = Span::from_millis(60_000);
+/// How often a pod that waits for room looks at its disk.
+const LOOK_FOR_ROOM_EVERY: Span = Span::from_millis(250);
 
 #[derive(Default)]
 pub struct Receiving {
     arriving: BTreeMap<Shard, Arriving>,
     /// The shards whose last snapshot has found no room on the disk.
     without_room: BTreeMap<Shard, NoRoom>,
+    look_for_room_at: Time,
     /// For each peer whose link is down, the snapshot that was then arriving from it.
     broken: BTreeMap<PodId, (Shard, u64)>,
 }
@@ -36,7 +39,9 @@ struct Arriving {
 }
 
 struct NoRoom {
-    since: Time,
+    paused_until: Time,
+    /// How far the replica here had applied its log.
+    applied: u64,
     /// The room that was not enough.
     spare_bytes: u64,
 }
@@ -49,9 +54,14 @@ pub struct Receiver<'a> {
 }
 
 impl Receiving {
-    /// A shard whose snapshot waits for room on the disk.
-    pub fn waits_for_room(&self) -> Option<Shard> {
-        self.without_room.keys().next().copied()
+    /// The shards whose snapshots wait for room on the disk. None while another snapshot arrives.
+    pub fn waiting_for_room(&self) -> impl Iterator<Item = Shard> {
+        self.without_room.keys().copied().filter(|_| self.arriving.is_empty())
+    }
+
+    /// Whether a snapshot of this shard arrives, or waits for room.
+    pub fn needs(&self, shard: Shard) -> bool {
+        self.arriving.contains_key(&shard) || self.without_room.contains_key(&shard)
     }
 
     /// Takes a chunk and acknowledges it, or has the sender give up. Says whether the chunk was taken.
@@ -61,6 +71,10 @@ impl Receiving {
             self.begin(now, from, &chunk, pod);
         }
         let is_taken = self.take(now, from, chunk, pod);
+        if let Some((no_room, group)) = self.without_room.get(&shard).zip(pod.shards.group_mut(shard)) {
+            // Each request would bring a first chunk, only to be refused.
+            group.replica_mut().ask_after(no_room.paused_until);
+        }
         pod.shards.take_effects_of(shard, pod.out);
         pod.out.send_after_sync(from, Message::Copied { shard, copy, next: is_taken.then(|| no + 1) });
         is_taken
@@ -80,7 +94,7 @@ impl Receiving {
         // The staged copy must be empty, and not in use.
         let is_taken = pod.wal.is_clearing(shard.staged()) || pod.shards.is_switching(shard);
         let spare_bytes = pod.shards.spare_bytes(shard);
-        let is_hopeless = |it: &NoRoom| now.since(it.since) < NO_ROOM_PAUSE && spare_bytes <= it.spare_bytes;
+        let is_hopeless = |it: &NoRoom| now < it.paused_until && !it.is_over(spare_bytes);
         if !(is_needless || is_busy || is_taken || self.without_room.get(&shard).is_some_and(is_hopeless)) {
             let (number, applied) = (first.copy, replica.applied());
             self.arriving
@@ -95,10 +109,14 @@ impl Receiving {
             return false;
         };
         let has_room = pod.shards.spare_bytes(shard) > 0;
-        if !has_room {
-            self.without_room.insert(shard, NoRoom { since: now, spare_bytes: arriving.spare_bytes });
+        if has_room {
+            self.without_room.remove(&shard);
+        } else {
+            let Arriving { applied, spare_bytes, .. } = *arriving;
+            self.without_room
+                .insert(shard, NoRoom { paused_until: now + NO_ROOM_PAUSE, applied, spare_bytes });
         }
-        if arriving.next != no || !has_room || arriving.is_overtaken(shard, pod.shards) {
+        if arriving.next != no || !has_room || has_moved_on(shard, arriving.applied, pod.shards) {
             self.abandon(shard, pod);
             return false;
         }
@@ -111,7 +129,6 @@ impl Receiving {
             Some(position) if pod.shards.install(now, shard, *position) => {
                 pod.wal.checkpoint_now(shard);
                 self.arriving.remove(&shard);
-                self.without_room.remove(&shard);
             }
             Some(_) => self.abandon(shard, pod),
             None => {}
@@ -119,13 +136,27 @@ impl Receiving {
         true
     }
 
-    /// Forgets what concerns shards that have caught up from the log.
-    pub fn tick(&mut self, pod: &mut Receiver) {
-        self.without_room.retain(|&shard, _| pod.shards.lag(shard).is_some());
-        let overtaken = self.arriving.iter().find(|(shard, it)| it.is_overtaken(**shard, pod.shards));
+    /// Forgets what concerns shards that have got entries from a log, and asks again for those that have got room.
+    pub fn tick(&mut self, now: Time, pod: &mut Receiver) {
+        if !self.without_room.is_empty() && now >= self.look_for_room_at {
+            self.look_for_room_at = now + LOOK_FOR_ROOM_EVERY;
+            self.end_waits(now, pod.shards);
+        }
+        let overtaken =
+            self.arriving.iter().find(|(shard, it)| has_moved_on(**shard, it.applied, pod.shards));
         if let Some((&shard, _)) = overtaken {
             self.abandon(shard, pod);
         }
+    }
+
+    fn end_waits(&mut self, now: Time, shards: &mut Shards) {
+        self.without_room.retain(|&shard, it| {
+            let is_over = has_moved_on(shard, it.applied, shards) || it.is_over(shards.spare_bytes(shard));
+            if let Some(group) = shards.group_mut(shard).filter(|_| is_over) {
+                group.replica_mut().ask_after(now);
+            }
+            !is_over
+        });
     }
 
     /// Abandons the snapshot from `peer`, because the link to that peer went down or came up.
@@ -155,9 +186,14 @@ impl Receiving {
     }
 }
 
-impl Arriving {
-    /// Whether the replica has got log entries since the snapshot began, and so may not need it.
-    fn is_overtaken(&self, shard: Shard, shards: &Shards) -> bool {
-        shards.group(shard).is_none_or(|group| group.replica().applied() != self.applied)
+impl NoRoom {
+    /// Whether the disk has more room than the snapshot had. A little more does not count, since the room varies all the time.
+    const fn is_over(&self, spare_bytes: u64) -> bool {
+        spare_bytes > self.spare_bytes.saturating_add(self.spare_bytes / 8)
     }
+}
+
+/// Whether the replica has left, or has got log entries since it had `applied` these. It may then need no snapshot.
+fn has_moved_on(shard: Shard, applied: u64, shards: &Shards) -> bool {
+    shards.group(shard).is_none_or(|group| group.replica().applied() != applied)
 }

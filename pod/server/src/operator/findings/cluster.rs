@@ -3,7 +3,7 @@
 
 use super::kind::{Finding, Kind};
 use crate::operator::report::{planner, shards_down};
-use kassa_contract::status::{Status, WaitingStatus};
+use kassa_contract::status::{Status, WaitingStatus, waits_for_room};
 use kassa_protocols::collect::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +26,7 @@ pub fn of_statuses(statuses: &[&Status], now_s: u64) -> Vec<Finding> {
         (Kind::DiskRefused, refused(statuses)),
         (Kind::DiskLost, waiting(statuses)),
         (Kind::PodSilent, gone(statuses)),
+        (Kind::DiskFull, without_room(statuses)),
         (Kind::Certificate, certificates(statuses, now_s)),
         (Kind::NotReady, not_ready.chain(refills(statuses)).collect()),
     ];
@@ -56,6 +57,13 @@ fn leaderless(statuses: &[&Status]) -> Vec<String> {
         format!("{module} shards without a leader: {count}; nobody can buy what needs them")
     };
     counts.into_iter().map(line).collect()
+}
+
+/// Reports pods to which no shard can move. A pod that is not ready for lack of room says so itself.
+fn without_room(statuses: &[&Status]) -> Vec<String> {
+    let line = |it: &&Status| Some(format!("pod {} {}", it.pod, waits_for_room(it.waits_for_room.as_ref()?)));
+    let has_said = |status: &Status| status.not_ready.iter().any(|why| why.contains("waits for room"));
+    statuses.iter().filter(|status| !has_said(status)).filter_map(line).collect()
 }
 
 /// Reports pods that died during a scale-down, before their data had moved.

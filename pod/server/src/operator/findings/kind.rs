@@ -49,7 +49,7 @@ kinds! {
         "Start it, or read the end of its log. Do not stop another pod meanwhile.";
     PodCutOff: "It runs, but cannot sell. The others sell on while they are a majority.",
         "Check its network, the addresses in `peers`, and its certificate. Do not stop another pod meanwhile.";
-    DiskFull: "A pod stops itself when it cannot write.",
+    DiskFull: "A pod takes no copy of a shard while its disk is short, and stops itself when it cannot write.",
         "Make room on the disk, or enlarge the volume. Never delete files of a pod's stores.";
     BackupDamaged: "A restore may fail. `kassa backup` has found files missing or changed, and has not finished a new range of times yet.",
         "Read what `kassa backup` says, and run it again if it has ended. Turn off whatever deletes files of the backup, such as an expiry rule.";

@@ -15,6 +15,7 @@
 //! - [`meeting`]: the exchange of hellos before a pod has links. A new pod uses it for [`formation`] of the cluster, also in
 //!   an attempt of [`init`]. Every starting pod uses it for the [`roll_call`], which checks that its disk is up to date.
 //! - [`Links`]: the event loop's interface. `outgoing` and `incoming` are the two ends of a link, and [`frame`] is the codec.
+//!   `stall` decides when a link that sends nothing is cut.
 //! - `handshake_limit` bounds concurrent handshakes, `log_throttle` drops repeated warnings, and [`faults`] injects faults.
 
 pub mod faults;
@@ -31,6 +32,7 @@ mod log_throttle;
 pub mod meeting;
 mod outgoing;
 pub mod roll_call;
+mod stall;
 pub mod tls;
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::faults::{LinkFault, until};
 use super::handshake::{self, Dialed, LinkError};
 use super::hello::Hello;
 use super::log_throttle::LogThrottle;
+use super::stall::has_stalled;
 use super::tls::Sealer;
 use super::{Ended, Event, LinkNo, Shared};
 use bytes::{Buf, BytesMut};
@@ -292,16 +293,20 @@ impl Outgoing {
             if timeout(stall, until(&mut fault, |fault| !fault.cut_out)).await.is_err() {
                 return LinkError::Stalled(stall);
             }
-            // A socket counts as writable only once a third of its buffer is free, which may take long on a thin link. So a link
-            // is stalled only if its socket then takes no byte at all.
-            let is_late = timeout(stall, stream.writable()).await.is_err();
+            let takes_bytes = || {
+                let mut wire = self.wire.lock();
+                let written = rustix::io::write(stream, &wire.backlog[..due.min(wire.backlog.len())]);
+                wire.backlog.advance(written.unwrap_or(0));
+                due -= written.unwrap_or(0);
+                written.is_ok()
+            };
+            if has_stalled(stall, stream.writable(), takes_bytes).await {
+                return LinkError::Stalled(stall);
+            }
             let mut wire = self.wire.lock();
             let mut rest = &wire.backlog[..due.min(wire.backlog.len())];
             let offered = rest.len();
-            if is_late && offered > 0 {
-                let Ok(written) = rustix::io::write(stream, rest) else { return LinkError::Stalled(stall) };
-                rest = &rest[written..];
-            } else if let Err(error) = write_some(stream, &mut rest) {
+            if let Err(error) = write_some(stream, &mut rest) {
                 return error;
             }
             let written = offered - rest.len();

@@ -15,10 +15,9 @@ pub const ASK_ANOTHER_POD: &str = "this pod has not joined its cluster yet, so n
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     pub pod: u8,
-    /// Whether this pod is too slow to keep up. It then hands over its leaderships, and turns clients away to other
-    /// pods.
+    /// Whether this pod turns clients away to other pods, as it does while it is too slow to keep up. Its `/readyz` then refuses.
     pub aside: bool,
-    /// The pods that this pod considers too slow to keep up.
+    /// The pods that answer much later than the others, because they are slow or far away. They hand over their leaderships.
     pub lagging: Vec<u8>,
     /// An operator has moved the leaders off this pod.
     pub drained: bool,

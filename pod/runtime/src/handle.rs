@@ -11,6 +11,7 @@ use crossbeam_channel::{Receiver, Sender, TrySendError, unbounded};
 use futures_util::FutureExt;
 use kassa_contract::level::Level;
 use kassa_contract::request::{Outcome, Request};
+use kassa_contract::status::Status;
 use kassa_fabric::{Links, Network, faults::Faults, hello::Hello};
 use kassa_node::{ClientId, Input, Message, Node, Reply};
 use kassa_protocols::ids::{DiskId, PodId};
@@ -211,6 +212,12 @@ impl Handle {
             return Err(reasons);
         }
         self.readiness.refuses_clients().map_or(Ok(()), |why| Err(vec![why.to_owned()]))
+    }
+
+    /// Brings a status that the loop has published up to date. A loop whose disk hangs cannot publish that it turns clients away.
+    #[must_use]
+    pub fn current(&self, published: &Status) -> Status {
+        Status { aside: published.aside || self.readiness.refuses_clients().is_some(), ..published.clone() }
     }
 
     /// Where the loop publishes its metrics.

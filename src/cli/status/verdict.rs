@@ -99,6 +99,16 @@ mod tests {
     }
 
     #[test]
+    fn a_pod_that_turns_clients_away_is_not_counted_as_ready() {
+        let far = Status { lagging: vec![0], ..pod(0, vec![shard(9, Some(1), false)]) };
+        assert!(judge(&survey(vec![far.clone()], None)).starts_with("all is well"));
+        assert_eq!(
+            judge(&survey(vec![Status { aside: true, ..far }], None)),
+            "something is wrong:\n  pod 0: it is much slower than the other pods, and turns clients away"
+        );
+    }
+
+    #[test]
     fn without_reports_the_other_pods_are_judged_by_their_links() {
         let mut asked = pod(0, vec![shard(9, Some(1), false)]);
         (asked.plan.pods, asked.peers) = (3, [1, 2].map(|pod| PeerStatus { pod, up: true }).into());

@@ -70,7 +70,7 @@ fn hidden_faults_are_named() {
     ]);
 
     pods.iter_mut().for_each(|pod| pod.make_ill("heal"));
-    pods[1].make_ill("slow-link 2 120");
+    pods[1].make_ill("slow-link 2 450");
     finds_also(&[("link_slow", "the link between pods 1 and 2 is slow")]);
 
     pods[1].make_ill("heal");

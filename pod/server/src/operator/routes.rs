@@ -142,7 +142,7 @@ fn code_of<T>(result: &Result<T, Problem>) -> &'static str {
 }
 
 fn status(handle: &Handle) -> Result<Response, Problem> {
-    Ok(Json(&figures(handle)?.status).into_response())
+    Ok(Json(handle.current(&figures(handle)?.status)).into_response())
 }
 
 /// The event loop's latest metrics. Fails if the loop has not started, or hangs.

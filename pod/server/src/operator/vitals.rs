@@ -133,7 +133,7 @@ impl Vitals {
         let (used, limit) = process::open_files();
         let jump = self.jump.lock().filter(|(at, _)| at.elapsed().as_secs() < HISTORY_S);
         Some(Report {
-            status: figures.status.clone(),
+            status: self.sources.handle.current(&figures.status),
             links: figures.links.clone(),
             lag: figures.node.lag.values().copied().max().unwrap_or_default(),
             settings: self

@@ -28,9 +28,16 @@ pub fn of_statuses(statuses: &[&Status], now_s: u64) -> Vec<Finding> {
         (Kind::PodSilent, gone(statuses)),
         (Kind::DiskFull, without_room(statuses)),
         (Kind::Certificate, certificates(statuses, now_s)),
+        (Kind::Lagging, statuses.iter().filter_map(|status| aside(status)).collect()),
         (Kind::NotReady, not_ready.chain(refills(statuses)).collect()),
     ];
     by_kind.into_iter().flat_map(|(kind, seen)| seen.into_iter().map(move |what| kind.found(what))).collect()
+}
+
+/// Reports a pod that turns clients away, unless it gives another reason for not being ready.
+pub(super) fn aside(status: &Status) -> Option<String> {
+    (status.aside && status.not_ready.is_empty())
+        .then(|| format!("pod {}: it is much slower than the other pods, and turns clients away", status.pod))
 }
 
 /// Reports the pods of another cluster. A pod that had left its cluster is also listed as refused, with better advice, and is

@@ -24,7 +24,8 @@ const SYNC_MAX_US: u64 = 40_000;
 /// A disk counts as nearly full if its free space is below this, or below a tenth of the size of the pod's data. The storage
 /// engine needs that space for new journal files and for compaction.
 const FREE_MIN_BYTES: u64 = 256 * MIB;
-const ROUND_TRIP_MAX_MS: u64 = 100;
+/// Pods may be 300 ms apart. The measured round trip also includes a sync, and the link's queue.
+const ROUND_TRIP_MAX_MS: u64 = 400;
 /// Operators are warned if a pod's clock differs from the median of all pods by more than this. The margin is wide because the
 /// pods read their clocks for their reports up to 2 s apart.
 const CLOCKS_APART_MAX_S: u64 = 5;
@@ -42,6 +43,10 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     };
     let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
     let mut found = of_statuses(&statuses, now_s);
+    // A slow disk has its own finding, which names the cause.
+    let of_slow_disks = reports.iter().filter(|report| is_slow(&report.disk));
+    let explained: Vec<String> = of_slow_disks.filter_map(|report| cluster::aside(&report.status)).collect();
+    found.retain(|finding| !explained.contains(&finding.what));
     let silent = silent(&statuses);
     let missed = || silent.iter().copied().filter(|&pod| !is_awaited(&statuses, pod));
     let down: BTreeSet<u8> = missed().filter(|&pod| !is_heard(&statuses, pod)).collect();
@@ -125,9 +130,6 @@ fn of_pod(report: &Report, now_s: u64) -> Vec<Finding> {
     }
     if let Some(why) = &report.token_problem {
         add(Kind::Tokens, format!("tokens cannot be read: {why}"));
-    }
-    if report.status.aside && !is_slow(&report.disk) {
-        add(Kind::Lagging, "it is much slower than the other pods".to_owned());
     }
     found
 }
@@ -256,7 +258,7 @@ mod tests {
     }
 
     fn slow_link(pods: &mut [Report]) {
-        (pods[0].links[1].round_trip_ms, pods[1].links[0].round_trip_ms) = (Some(300), Some(200));
+        (pods[0].links[1].round_trip_ms, pods[1].links[0].round_trip_ms) = (Some(600), Some(500));
     }
 
     #[test]
@@ -293,6 +295,17 @@ mod tests {
         assert_eq!(kinds(&pods), [Kind::PodAwaited; 3]);
         assert_eq!(kinds(&pods[..2])[..2], [Kind::PodSilent, Kind::PodAwaited]);
         assert_eq!(of_reports(&pods[..1])[0].what, "2 of 3 pods do not answer");
+    }
+
+    #[test]
+    fn a_pod_that_is_only_far_away_gives_no_finding() {
+        let mut pods = healthy();
+        for pod in &mut pods {
+            pod.status.lagging = vec![2];
+            pod.links[2].round_trip_ms = Some(320);
+        }
+        pods[2].links.iter_mut().for_each(|link| link.round_trip_ms = Some(320));
+        assert_eq!(of_reports(&pods), []);
     }
 
     #[test]
@@ -344,9 +357,9 @@ mod tests {
             LinkOneWay: nothing from pod 2 reaches pod 0, though the other way works
             LinkCut: pods 0 and 2 do not reach each other
             PodCutOff: pod 2 is cut off from all other pods
-            LinkSlow: the link between pods 0 and 1 is slow, a round trip takes 200 ms
+            LinkSlow: the link between pods 0 and 1 is slow, a round trip takes 500 ms
             DiskSlow: pod 1: its disk is slow, a sync takes 200 ms
-            Lagging: pod 1: it is much slower than the other pods
+            Lagging: pod 1: it is much slower than the other pods, and turns clients away
             Configuration: the configuration differs: `stop_delay_s` is 1 on pods 0, 1, but 2 on pod 2
             JoinOnly: pod 1: its configuration file has `join_only = false`
             Tokens: pod 2: tokens cannot be read: a.token

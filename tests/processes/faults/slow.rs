@@ -1,11 +1,12 @@
-//! A pod that is slow and not dead: others lead in its place and serve its clients, until it keeps up again.
+//! A pod that is slow and not dead: others lead in its place and serve its clients, until it keeps up again. A pod that is
+//! only far away leads nothing either, but serves.
 
 use std::io::Write;
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use kassa_testkit::{Plan, Process, ask, eventually, field, good, heavy_turn, scratch};
-use serde_json::Value;
+use kassa_testkit::{Plan, Process, ask, eventually, field, good, heavy_turn, printed, scratch};
+use serde_json::{Value, json};
 
 const SLOW: u16 = 1;
 const ITEMS: u64 = 50;
@@ -47,7 +48,8 @@ fn sell_during(plan: &Plan, during: impl FnOnce()) -> u64 {
     added.into_inner()
 }
 
-fn slow_and_well_again(ill: &[(u16, &str)]) {
+/// Makes pods `ill` until the slow one leads nothing, runs `meanwhile`, and heals them.
+fn slow_and_well_again(ill: &[(u16, &str)], meanwhile: impl FnOnce(&Plan)) {
     let _turn = heavy_turn();
     let dir = scratch();
     let plan = Plan::new(dir.path(), 3, &[]);
@@ -63,12 +65,8 @@ fn slow_and_well_again(ill: &[(u16, &str)]) {
         for (pod, how) in ill {
             pods[usize::from(*pod)].make_ill(how);
         }
-        eventually("it leads nothing and stands aside", || led_by(&plan, SLOW) == 0 && is_aside(&plan));
-        let (code, body) = ask(plan.http(SLOW), "POST", "/stock/add/0/1000000").unwrap();
-        assert_eq!((code, field(&body, "code").as_str()), (503, "unavailable"), "{body}");
-        assert!(field(&body, "detail").starts_with("this pod"), "the majority is well: {body}");
-        let probes = ["/readyz", "/healthz"].map(|probe| ask(plan.http(SLOW), "GET", probe).unwrap().0);
-        assert_eq!(probes, [503, 200], "a load balancer must avoid the pod, and nothing must restart it");
+        eventually("it leads nothing", || led_by(&plan, SLOW) == 0);
+        meanwhile(&plan);
         for pod in &mut pods {
             pod.make_ill("heal");
         }
@@ -83,7 +81,18 @@ fn slow_and_well_again(ill: &[(u16, &str)]) {
 
 #[test]
 fn a_slow_disk() {
-    slow_and_well_again(&[(SLOW, "slow-disk 100")]);
+    slow_and_well_again(&[(SLOW, "slow-disk 100")], |plan| {
+        eventually("it stands aside", || is_aside(plan));
+        let (code, body) = ask(plan.http(SLOW), "POST", "/stock/add/0/1000000").unwrap();
+        assert_eq!((code, field(&body, "code").as_str()), (503, "unavailable"), "{body}");
+        assert!(field(&body, "detail").starts_with("this pod"), "the majority is well: {body}");
+        let probes = ["/readyz", "/healthz"].map(|probe| ask(plan.http(SLOW), "GET", probe).unwrap().0);
+        assert_eq!(probes, [503, 200], "a load balancer must avoid the pod, and nothing must restart it");
+        eventually("`kassa status` names it", || {
+            let (code, said) = printed(&mut plan.operate(0, &["status"]));
+            code == Some(1) && said.contains("pod 1: it is much slower than the other pods")
+        });
+    });
 }
 
 #[test]
@@ -113,5 +122,14 @@ fn a_pod_whose_disk_hangs_turns_clients_away() {
 fn slow_links() {
     let slow =
         [(0, "slow-link 1 20"), (2, "slow-link 1 20"), (SLOW, "slow-link 0 20"), (SLOW, "slow-link 2 20")];
-    slow_and_well_again(&slow);
+    slow_and_well_again(&slow, |plan| {
+        // On a busy machine, the pod's own rounds may be slow for a while.
+        eventually("it serves although it lags", || {
+            let answers = [("GET", "/readyz"), ("POST", "/payment/create_user")]
+                .map(|(method, path)| ask(plan.http(SLOW), method, path).unwrap().0);
+            answers == [200; 2] && status(plan.operator(SLOW))["lagging"] == json!([SLOW]) && !is_aside(plan)
+        });
+        eventually("all is well", || printed(&mut plan.operate(0, &["status"])).0 == Some(0));
+        assert_eq!(led_by(plan, SLOW), 0);
+    });
 }

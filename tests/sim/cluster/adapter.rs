@@ -12,8 +12,6 @@ use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
 
-/// Snapshot parts are tiny, so that even a small shard is sent in many parts.
-const COPY_PART_BYTES: usize = 512;
 const COPY_WINDOW: u32 = 3;
 /// The thinnest link carries this in about 30 ms, as it does with a real pod's smallest window.
 const IN_FLIGHT_BYTES_MIN: usize = 1 << 10;
@@ -119,7 +117,7 @@ pub fn recover(
             orders_logged_max: 1,
             orders_large_buckets: 4,
             history_bytes_max: scenario.history_bytes_max,
-            copy_part_bytes: COPY_PART_BYTES,
+            copy_part_bytes: scenario.copy_part_bytes,
             copy_window: COPY_WINDOW,
             retained_bytes_max,
             walks_bytes_max,

@@ -60,7 +60,7 @@ tests_of() {
     outbox) "$(program models)" outbox ;;
     books) until_failure "$(program kassa_books)" ;;
     store | filter | compaction) until_failure "$(program kassa_storage)" "$1::" ;;
-    frame | decisions | disks | level | split_brain | walk | window) while read -r unit; do "$unit" "$1::" </dev/null || return; done < <(program 'kassa_[a-z]*') ;;
+    frame | decisions | disks | level | split_brain | stall | walk | window) while read -r unit; do "$unit" "$1::" </dev/null || return; done < <(program 'kassa_[a-z]*') ;;
     growth | outage) LONG=1 until_failure "$sim" "$1::" ;;
     *) until_failure "$sim" "$1::" ;;
   esac

@@ -1,4 +1,4 @@
-//! The conditions that last to the end of a seed: distance, thin links, small pods, and a pod that stays away.
+//! The conditions that last to the end of a seed: distance, jitter, thin links, small pods, and a pod that stays away.
 //!
 //! Faults end before the simulator asks for progress. These conditions do not, so the cluster has to recover under them.
 
@@ -7,9 +7,17 @@ use crate::net::Pair;
 use crate::scenario::{NGINX_TIMEOUT_US, Scenario};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The longest round trip that kassa supports.
 pub const ROUND_TRIP_US_MAX: u64 = 300_000;
+/// The most by which a round trip varies.
+pub const JITTER_US_MAX: u64 = 200_000;
+/// A varying delay keeps each value for this long. A link never reorders, so with a new value for each frame, a busy link would
+/// always have its longest delay.
+const JITTER_LASTS_US: u64 = 100_000;
+/// With chunks and answers of this size, the window alone limits the catch-up of a single shard.
+pub const LARGE_PART_BYTES: usize = 256 << 10;
 /// The limit of a thin link's queue. A real pod's is about a hundred times as large, and so is its data.
 pub const BACKLOG_BYTES_MAX: usize = 96 << 10;
 /// With this much history, a returning pod gets the entries that it has missed instead of snapshots.
@@ -22,8 +30,12 @@ const OPERATIONS_MIN: usize = 100;
 
 #[derive(Clone, Debug, Default)]
 pub struct Conditions {
-    /// For each pod, the round trip to each other pod. It adds to the scenario's delay. Empty if all pods are near.
+    /// For each pod, the longest round trip to each other pod. It adds to the scenario's delay. Empty if all pods are near.
     pub round_trips_us: Vec<Vec<u64>>,
+    /// Each of these round trips is shorter by a varying amount, up to this.
+    pub jitter_us: u64,
+    /// The round trips begin at this time. Until then, all pods are near.
+    pub distant_from_us: u64,
     /// For each pod, the bytes a second that it can receive from all peers together. Empty if there is no limit.
     pub rates: Vec<Option<u64>>,
     /// Whether links split a round's messages into frames at random.
@@ -40,8 +52,23 @@ impl Conditions {
         Self { round_trips_us: by_pair(pods, |_, _| round_trip_us), ..Self::default() }
     }
 
-    pub fn one_way_us(&self, pair: Pair) -> u64 {
-        self.round_trips_us.get(pair.from).map_or(0, |round_trips_us| round_trips_us[pair.to] / 2)
+    /// Puts one of three pods at a distance from the other two.
+    pub fn with_far_pod(far: usize, round_trip_us: u64) -> Self {
+        Self { round_trips_us: one_far(3, far, round_trip_us), ..Self::default() }
+    }
+
+    pub fn round_trip_us(&self, pair: Pair) -> u64 {
+        self.round_trips_us.get(pair.from).map_or(0, |round_trips_us| round_trips_us[pair.to])
+    }
+
+    /// The delay of a frame that leaves at `now_us`.
+    pub fn one_way_us(&self, pair: Pair, now_us: u64) -> u64 {
+        if now_us < self.distant_from_us {
+            return 0;
+        }
+        let longest_us = self.round_trip_us(pair);
+        let drawn = xxh3_64_with_seed(&(now_us / JITTER_LASTS_US).to_le_bytes(), longest_us);
+        (longest_us - drawn % (self.jitter_us.min(longest_us) + 1)) / 2
     }
 
     pub fn longest_round_trip_us(&self) -> u64 {
@@ -66,7 +93,12 @@ pub fn draw(scenario: &mut Scenario, mut rng: ChaCha8Rng) {
         splits_rounds: rng.random_bool(0.5),
         are_pods_small: rng.random_bool(0.5),
         absent: absent(pods, &mut rng),
+        jitter_us: if rng.random_bool(0.5) { rng.random_range(0..=JITTER_US_MAX) } else { 0 },
+        distant_from_us: if rng.random_ratio(1, 3) { rng.random_range(0..scenario.faults_end_us) } else { 0 },
     };
+    if scenario.shards == 1 && conditions.rates.is_empty() && rng.random_bool(0.5) {
+        scenario.copy_part_bytes = LARGE_PART_BYTES;
+    }
     if !conditions.rates.is_empty() {
         scenario.backlog_bytes_max = Some(BACKLOG_BYTES_MAX);
         if rng.random_bool(0.5) {
@@ -98,10 +130,14 @@ fn round_trips_us(pods: usize, rng: &mut ChaCha8Rng) -> Vec<Vec<u64>> {
     let far = rng.random_range(0..pods);
     match rng.random_range(0..6) {
         0 => by_pair(pods, |_, _| longest),
-        1 => by_pair(pods, |one, other| if far == one || far == other { longest } else { 0 }),
+        1 => one_far(pods, far, longest),
         2 => by_pair(pods, |_, _| rng.random_range(0..=longest)),
         _ => Vec::new(),
     }
+}
+
+fn one_far(pods: usize, far: usize, round_trip_us: u64) -> Vec<Vec<u64>> {
+    by_pair(pods, |one, other| if far == one || far == other { round_trip_us } else { 0 })
 }
 
 /// A symmetric table, for which `value` is asked once for each pair of pods.

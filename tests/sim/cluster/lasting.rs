@@ -237,7 +237,7 @@ fn a_connected_pod_that_falls_behind_needs_no_snapshot() {
     let mut world = returning_to_a_busy_shop(100 * RATE);
     run(&mut world, 2 * SECOND_US);
     let copies = world.counts.copies;
-    world.net.conditions.rates[AWAY] = Some(RATE / 4);
+    world.net.conditions.rates[AWAY] = Some(RATE);
     run(&mut world, SECOND_US);
     world.net.conditions.rates.clear();
     run(&mut world, 5 * SECOND_US);

@@ -1,11 +1,13 @@
 //! Tests that a refusal stays true. An attempt that was stuck at a cut-off or paused pod must have no effect
 //! after another pod has refused the same request.
 
-use crate::adapter::{ClientId, Message, Outcome};
+use crate::adapter::{ClientId, Input, Message, Outcome};
 use crate::scenario::Replication;
-use crate::steps::{PODS, Steps};
+use crate::steps::{PODS, Steps, nothing};
+use crate::world::pod_id;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, Refusal, UserId};
+use kassa_protocols::paxos;
 
 /// The key of the request that is made twice.
 const KEY: u128 = 7;
@@ -147,6 +149,61 @@ fn a_refused_pay_is_not_made_by_a_pod_that_stood_still_from_its_start() {
     refused.refuse();
     refused.goes_on();
     refused.reads_it_late();
+}
+
+/// A candidate takes a payment while the old leader still has its majority, and wins only after that leader has refused the retry.
+#[test]
+fn a_refused_pay_is_not_made_by_a_pod_that_was_only_a_candidate() {
+    let mut refused = Refused::begin();
+    let Refused { ref mut steps, still, other, leader, .. } = refused;
+    steps.done(still, Op::AddFunds { user: refused.user.clone(), amount: Money::whole(1) });
+    steps.done(still, Op::Pay { user: refused.user.clone(), amount: Money::whole(1) });
+    let ballot = |steps: &Steps| {
+        let shards = steps.nodes[still].status().shards;
+        shards.into_iter().find(|shard| shard.module == "payment").expect("a payment shard").ballot
+    };
+    // Both followers lose the leader for a moment, and only one of them stands.
+    let before = ballot(steps);
+    steps.loses = Box::new(move |from, to, message| {
+        from != to && (from == leader || is_prepare(message) || from == other && is_pre_vote(message))
+    });
+    for (pod, up) in [(still, false), (other, false), (still, true), (other, true)] {
+        steps.nodes[pod].step(steps.now, Input::Link { peer: pod_id(leader), up });
+    }
+    while ballot(steps) == before {
+        steps.step();
+    }
+    // Of all that the candidate sends, only its next `Prepare` will arrive, and late.
+    steps.loses = Box::new(move |from, to, message| {
+        from != to && (from == still || to == still) && !is_prepare(message)
+    });
+    steps.cut_off = Some(still);
+    steps.ask_as(still, refused.pay.clone(), KEY);
+    steps.run(220);
+    steps.paused[still] = 2_500;
+    steps.run(2_000);
+    let again = steps.ask_as(other, refused.pay.clone(), KEY);
+    assert_eq!(steps.outcome(again), Outcome::Refused(Refusal::InsufficientCredit));
+    steps.done(other, Op::AddFunds { user: refused.user.clone(), amount: Money::whole(20) });
+    let candidacy = ballot(steps);
+    (steps.cut_off, steps.loses) = (None, Box::new(nothing));
+    steps.paused[still] = 5;
+    steps.run(100);
+    assert_eq!((steps.payment_leader(), ballot(steps)), (still, candidacy), "the candidate has won");
+    steps.run(2_000);
+    assert_eq!(
+        steps.credit(other, &refused.user),
+        Money::whole(25),
+        "its client was told that it is refused"
+    );
+}
+
+fn is_prepare(message: &Message) -> bool {
+    matches!(message, Message::Paxos { message: paxos::Message::Prepare { .. }, .. })
+}
+
+fn is_pre_vote(message: &Message) -> bool {
+    matches!(message, Message::Paxos { message: paxos::Message::PreVote { .. }, .. })
 }
 
 /// A request to remove an item waits at a cut-off pod, while the order's owner refuses its retry. Then the

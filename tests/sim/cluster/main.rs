@@ -41,6 +41,7 @@ mod conditions;
 mod copied;
 mod counts;
 mod disk;
+mod distant;
 mod expected;
 mod expiries;
 mod faults;

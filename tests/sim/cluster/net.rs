@@ -131,7 +131,7 @@ impl Net {
             passed_us =
                 sharing.map(|link| link.passed_us).fold(now_us, u64::max) + bytes as u64 * 1_000_000 / rate;
         }
-        let one_way_us = self.conditions.one_way_us(pair);
+        let one_way_us = self.conditions.one_way_us(pair, passed_us);
         let link = self.link(pair);
         let due = passed_us + one_way_us + link.delay.base_us + rng.random_range(0..=link.delay.jitter_us);
         link.passed_us = passed_us;

@@ -52,6 +52,11 @@ impl Clock {
         Time(self.shows_us + (now_us - self.started_us) * self.per_mille / 1_000)
     }
 
+    /// How long a true span seems by this clock.
+    pub const fn measure_us(&self, span_us: u64) -> u64 {
+        span_us * self.per_mille / 1_000
+    }
+
     /// The virtual time at which this clock reaches `time`, or `now_us` if it already has.
     fn when(&self, time: Time, now_us: u64) -> u64 {
         let Some(ahead) = time.0.checked_sub(self.shows_us) else { return now_us };
@@ -213,7 +218,7 @@ impl Pod {
         }
         let (joined, now) = (self.joined.clone(), self.clock.read(now_us));
         // Convert the proxy's time-out to this pod's clock, which may run fast or slow.
-        let proxy_timeout_us = scenario.proxy_timeout_us * self.clock.per_mille / 1_000;
+        let proxy_timeout_us = self.clock.measure_us(scenario.proxy_timeout_us);
         let scenario = &Scenario { proxy_timeout_us, ..scenario.clone() };
         let mut node = adapter::recover(self.id, joined, scenario, &self.disk, now);
         let (known, me) = (node.timelines(), Speaker { pod: self.id, takes_part: false });
@@ -309,6 +314,10 @@ impl Pod {
 
     pub fn status(&self) -> Option<Status> {
         self.node.as_ref().map(Node::status)
+    }
+
+    pub fn refuses_clients(&self, now_us: u64) -> bool {
+        self.node.as_ref().is_some_and(|node| node.refuses_clients(self.clock.read(now_us)))
     }
 
     pub fn named_voters(&self) -> Vec<PodId> {

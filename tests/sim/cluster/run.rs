@@ -4,6 +4,7 @@
 use crate::adapter::Status;
 use crate::conditions;
 use crate::counts::Counts;
+use crate::net::Pair;
 use crate::pod::State;
 use crate::scenario::Scenario;
 use crate::setting::Setting;
@@ -26,6 +27,8 @@ const RECOVERY_ROUND_TRIPS: u64 = 100;
 const RECOVERY_COPIES: usize = 4;
 /// The limit for requests also grows by this many round trips for each request that a client has to make.
 const REQUEST_ROUND_TRIPS: u64 = 8;
+/// A pod may turn clients away if each peer's clock, which may run fast, makes its round trip seem longer than this.
+const SEEMS_TOO_FAR_US: u64 = 350_000;
 /// How often the simulator checks whether the cluster is idle.
 const LOOK_US: u64 = 100_000;
 /// The most events of one seed. This is far above normal, so only an endless loop reaches it.
@@ -158,10 +161,23 @@ impl World {
         self.after_us(ENDS_WITHIN_US) + self.scenario.conditions.time_us(each * REQUEST_ROUND_TRIPS, 0)
     }
 
-    /// Describes the pods that are not ready, and the replicas without a leader that has committed in its term. The absent pod
+    /// Describes the pods that turn clients away, although no fault is left.
+    fn refusing(&self) -> Vec<String> {
+        let seems_near = |pod: usize| {
+            let mut peers = (0..self.pods.len()).filter(|&peer| peer != pod && self.is_up(peer));
+            peers.any(|peer| {
+                let round_trip_us = self.net.conditions.round_trip_us(Pair { from: peer, to: pod });
+                self.pods[peer].clock.measure_us(round_trip_us) <= SEEMS_TOO_FAR_US
+            })
+        };
+        let refusing = (0..self.pods.len()).filter(|&pod| self.pods[pod].refuses_clients(self.now_us));
+        refusing.filter(|&pod| seems_near(pod)).map(|pod| format!("p{pod} turns clients away")).collect()
+    }
+
+    /// Describes the pods that do not serve, and the replicas without a leader that has committed in its term. The absent pod
     /// is left out.
     pub fn unrecovered(&self) -> Vec<String> {
-        let mut unrecovered = Vec::new();
+        let mut unrecovered = self.refusing();
         let statuses: Vec<Option<Status>> = self.pods.iter().map(|pod| pod.status()).collect();
         for (pod, status) in statuses.iter().enumerate() {
             let Some(status) = status else {
@@ -186,6 +202,7 @@ impl World {
         let mut open = self.moves();
         open.extend(self.unraised());
         open.extend(self.unspread());
+        open.extend(self.refusing());
         for pod in &self.pods {
             let id = pod.id;
             match pod.state {

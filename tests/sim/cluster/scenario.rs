@@ -23,6 +23,8 @@ pub const SHORT_LOG: usize = 8 << 10;
 pub const LONG_LOG: usize = 4 << 20;
 /// A shard keeps so few bytes of its log that a replica needs a snapshot after one second away.
 pub const SHORT_HISTORY: usize = 1_536;
+/// Snapshot parts are usually tiny, so that even a small shard is sent in many parts.
+const TINY_PART_BYTES: usize = 512;
 /// How long a real pod's shard is idle before it stops its heartbeats.
 pub const QUIET_AFTER_US: u64 = 500_000;
 /// Longer than any run.
@@ -115,6 +117,8 @@ pub struct Scenario {
     pub log_bytes_max: usize,
     /// How many bytes of its log a shard keeps for replicas that lag.
     pub history_bytes_max: usize,
+    /// The size limit of a snapshot's chunk, and of an answer to a peer that catches up.
+    pub copy_part_bytes: usize,
     /// The most bytes that a link may queue before it is reset. `None` means no limit.
     pub backlog_bytes_max: Option<usize>,
     pub conditions: Conditions,
@@ -214,6 +218,7 @@ impl Scenario {
             faults_end_us: 12_000_000,
             log_bytes_max: SHORT_LOG,
             history_bytes_max: SHORT_HISTORY,
+            copy_part_bytes: TINY_PART_BYTES,
             backlog_bytes_max: None,
             conditions: Conditions::default(),
         }
@@ -277,6 +282,7 @@ impl Scenario {
             faults_end_us: rng.random_range(FAULTS_END_US_MIN..10_000_000),
             log_bytes_max: SHORT_LOG,
             history_bytes_max: SHORT_HISTORY,
+            copy_part_bytes: TINY_PART_BYTES,
             backlog_bytes_max: None,
             conditions: Conditions::default(),
         };

@@ -7,9 +7,9 @@
 //! A pod's *wait* is the lowest latency that any peer measures for it. The pod *lags* if its wait is several times the median of
 //! the other pods. So no pod lags when the whole machine is busy, and a majority never lags.
 //!
-//! A lagging pod still votes and acknowledges. But it hands over its leaderships and turns clients away, until it has kept up for
-//! a while. A pod that is drained or stopping says so in its pings, and hands over too. None of this affects whether a pod's
-//! messages are trusted.
+//! A lagging pod still votes and acknowledges. But it hands over its leaderships until it has kept up for a while, and may
+//! [turn clients away](super::aside). A pod that is drained or stopping says so in its pings, and hands over too. None of this
+//! affects whether a pod's messages are trusted.
 
 use crate::io::RoundBuffer;
 use crate::io::message::{Duty, Message};
@@ -33,7 +33,7 @@ const REST_PING_EVERY: Span = Span::from_millis(960);
 /// The most latency samples sent in one ping.
 const SAMPLES_MAX: usize = 2 * PINGED_MAX;
 /// A peer's latency is the median of this many answers, so that one slow fsync does not count.
-const ANSWERS: usize = 6;
+pub(super) const ANSWERS: usize = 6;
 /// The latencies that a peer has reported expire after this time. A peer that sends no newer ones is down or unreachable.
 const FRESH: Span = Span::from_millis(1_000);
 /// Reported latencies stay valid for at least this many cycles of pinging all peers. In a large cluster, that is longer than
@@ -56,11 +56,11 @@ const UNEVEN_FOR: Span = Span::from_millis(3_000);
 /// A pod is compared with at least this many others. If two pods are slow to answer each other, either may be at fault.
 const OTHERS_MIN: usize = 2;
 /// How long a pod must be slow before it lags. This is longer than a brief stall of a disk or of the scheduler.
-const LAGS_AFTER: Span = Span::from_millis(500);
+pub(super) const LAGS_AFTER: Span = Span::from_millis(500);
 /// Replaces [`LAGS_AFTER`] while shards move, since receiving a shard slows a pod for a second or two.
 const LAGS_AFTER_IN_MOVES: Span = Span::from_millis(3_000);
 /// How long a lagging pod must keep up before it recovers, so that leaders do not move back and forth.
-const WELL_AFTER: Span = Span::from_millis(2_000);
+pub(super) const WELL_AFTER: Span = Span::from_millis(2_000);
 
 /// How closely a pod watches its peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,6 +103,14 @@ pub struct FailureDetector {
     only_module: BTreeMap<PodId, Module>,
     /// The latencies that this pod's pings report.
     reported: Vec<(PodId, Span)>,
+    own_wait: Option<OwnWait>,
+}
+
+/// How long the peers wait for this pod, and the median wait for the other pods.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OwnWait {
+    pub wait: Span,
+    pub others: Span,
 }
 
 #[derive(Debug, Default)]
@@ -217,6 +225,11 @@ impl FailureDetector {
     /// The pods that cannot keep up with the others.
     pub const fn lagging(&self) -> &BTreeSet<PodId> {
         &self.lagging
+    }
+
+    /// How this pod compares with the others, if it lags or is about to.
+    pub(super) fn own_wait(&self) -> Option<OwnWait> {
+        self.own_wait.filter(|_| self.lagging.contains(&self.me) || self.changing.contains_key(&self.me))
     }
 
     /// Sets whether this pod is in full service, drained or stopping. The peers are pinged at once with the change, even those
@@ -411,9 +424,7 @@ impl FailureDetector {
             let lags_times = if is_uneven { UNEVEN_TIMES * LAGS_TIMES } else { LAGS_TIMES };
             let lags = self.lagging.contains(&pod);
             let (contrary, after) = match (waits.get(&pod), others) {
-                (Some(wait), Some(others)) if lags => {
-                    (wait.0 < (WELL_TIMES * others.0).max(WAIT_MIN.0), WELL_AFTER)
-                }
+                (Some(wait), Some(others)) if lags => (*wait < recovers_below(others), WELL_AFTER),
                 (Some(wait), Some(others)) => (wait.0 > (lags_times * others.0).max(WAIT_MIN.0), lags_after),
                 // A pod that cannot be compared with others does not count as lagging, since it may be the only one left.
                 (None, _) | (_, None) => (lags, Span(0)),
@@ -426,6 +437,9 @@ impl FailureDetector {
                 if !self.lagging.remove(&pod) {
                     self.lagging.insert(pod);
                 }
+            }
+            if pod == self.me {
+                self.own_wait = waits.get(&pod).zip(others).map(|(&wait, others)| OwnWait { wait, others });
             }
         }
         changed
@@ -461,8 +475,13 @@ impl FailureDetector {
     }
 }
 
+/// The wait below which a lagging pod keeps up, given the median wait of the other pods.
+pub(super) fn recovers_below(others: Span) -> Span {
+    Span(WELL_TIMES * others.0).max(WAIT_MIN)
+}
+
 /// The median. Of two middle values, this takes the greater.
-fn median(spans: impl Iterator<Item = Span>) -> Option<Span> {
+pub(super) fn median(spans: impl Iterator<Item = Span>) -> Option<Span> {
     let mut spans: SmallVec<Span, 16> = spans.collect();
     spans.sort_unstable();
     spans.get(spans.len() / 2).copied()

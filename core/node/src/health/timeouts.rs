@@ -1,8 +1,8 @@
 //! Stretches time-outs while disks are slow or peers are distant, so that shards keep their leaders.
 //!
 //! An election helps only if a majority with fast disks can take over. So a replica's election time-out grows if its own disk is
-//! slow, or if its shard has no majority without a slow peer. A fast majority keeps the configured time-out, and replaces a slow
-//! or hung leader as soon as ever.
+//! slow, or if the pods that answer have no majority without a slow or distant peer. A fast majority keeps the configured time-out,
+//! and replaces a slow or hung leader as soon as ever.
 //!
 //! Each replica is also told the round trip to each distant peer. It waits that much longer for the answers of that peer alone.
 //!
@@ -22,6 +22,10 @@ const ELECTIONS_SLOW_FROM: Span = Span::from_millis(400);
 
 /// A peer that answers sooner than this is near. The configured intervals allow for such answers.
 const DISTANT_FROM: Span = Span::from_millis(25);
+
+/// The replicas are told of no longer round trip. An answer that has waited out a pause of either pod says nothing about the
+/// next one, and a replica would wait twice as long before it repeats a request.
+const ROUND_TRIP_TOLD_MAX: Span = Span::from_millis(600);
 
 #[derive(Default)]
 pub struct Timeouts {
@@ -75,17 +79,25 @@ impl Timeouts {
             detector.slowest_answers().filter(|(_, answer)| *answer >= DISTANT_FROM).collect();
         if std::mem::replace(&mut self.has_distant_peers, !distant.is_empty()) || self.has_distant_peers {
             shards.set_round_trips(|pod| {
-                distant.iter().find(|(of, _)| *of == pod).map_or(Span(0), |(_, it)| *it)
+                distant
+                    .iter()
+                    .find(|(of, _)| *of == pod)
+                    .map_or(Span(0), |(_, it)| ROUND_TRIP_TOLD_MAX.min(*it))
             });
         }
     }
 }
 
 /// How long the fastest peers take to answer that form a quorum with `replica`. `None` if too few are connected.
+///
+/// A silent peer may hang, and the quorum would then have to do without it. So it counts as being as slow as the slowest peer.
 fn majority_delay(replica: &Replica, detector: &FailureDetector) -> Option<Span> {
     let members = replica.members();
-    let of_members = detector.slowest_answers().filter(|(pod, _)| members.has_pod(*pod));
-    let delays: SmallVec<(PodId, Span), 8> = of_members.chain([(replica.member().pod, Span(0))]).collect();
+    let of_members = || detector.slowest_answers().filter(|(pod, _)| members.has_pod(*pod));
+    let slowest = of_members().map(|(_, delay)| delay).max().unwrap_or_default();
+    let of_peers =
+        of_members().map(|(pod, delay)| (pod, if detector.answers(pod) { delay } else { slowest }));
+    let delays: SmallVec<(PodId, Span), 8> = of_peers.chain([(replica.member().pod, Span(0))]).collect();
     let answers_within = |pod, limit| delays.iter().any(|&(of, delay)| of == pod && delay <= limit);
     let limits = delays.iter().map(|&(_, delay)| delay);
     limits.filter(|&limit| members.is_quorum(|member| answers_within(member.pod, limit))).min()

@@ -10,24 +10,20 @@
 //!
 //! # Size
 //! No fixed size suits both a thin link and a fast one with a long round trip. So the window follows the delay, as in LEDBAT
-//! (RFC 6817). The time by which a marker's round trip exceeds the shortest one was spent in a queue. A full window grows while
-//! that time is short, and any window shrinks while it is long. Several senders that share a thin link all see the same queue.
+//! (RFC 6817). A full window grows while its markers are answered in time, and any window shrinks while they wait in a queue:
+//! see [`delay`]. Several senders that share a thin link all see the same queue.
+
+mod delay;
 
 use super::message::Message;
 use crate::config::Limits;
+use delay::{Delay, Load};
 use kassa_protocols::ids::Shard;
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Tells the `sent` of a marker from a time.
 const MARKER: u64 = 1 << 63;
-/// How long data may wait in a link's queue. This is well below the election time-out, and above a busy peer's round.
-const QUEUED_MAX: Span = Span::from_millis(100);
-/// If even the smallest window has been queued for this long, the link's round trip must have grown.
-const REMEASURE_AFTER: Span = Span::from_millis(2_000);
-/// No longer round trip counts as distance. Otherwise senders that share a link could take each other's queues for distance,
-/// and lengthen them without end.
-const DISTANCE_MAX: Span = Span::from_millis(400);
 /// The newest marker is repeated after this time, since the link that carries its answer may break unnoticed.
 const MARK_AGAIN_AFTER: Span = Span::from_millis(500);
 /// A window holds this many messages, so that the link still has data while the answer to a marker is on its way.
@@ -59,6 +55,11 @@ impl Turn {
             Self::Answer(_) | Self::Chunk => 2,
         }
     }
+
+    /// Whether the shard gets its next turn only after the peer has answered this one.
+    const fn is_once_a_round_trip(self) -> bool {
+        matches!(self, Self::Edits(_) | Self::Answer(_))
+    }
 }
 
 #[derive(Debug)]
@@ -66,7 +67,7 @@ struct Marker {
     /// The bytes before the marker.
     position: u64,
     sent_at: Time,
-    /// Whether data was waiting for room. Only then does a quick answer show that the link can carry more.
+    /// Whether the window limited the data in flight. Only then does a quick answer show that the link can carry more.
     was_full: bool,
 }
 
@@ -82,11 +83,9 @@ pub struct Window {
     arrived: u64,
     markers: VecDeque<Marker>,
     marked_at: Time,
-    /// The shortest round trip of a marker.
-    distance: Option<Span>,
-    /// Since when the window has been as small as it gets, and has still seemed to be queued. With it, the shortest round trip
-    /// since then.
-    stuck: Option<(Time, Span)>,
+    delay: Delay,
+    /// Whether a turn of this round has used up the window, or nearly so.
+    is_used_up: bool,
     /// The waiting turns, by urgency. Those of equal urgency go one after the other.
     turns: [VecDeque<Turn>; 3],
     /// The peer's newest unanswered request for each shard.
@@ -112,8 +111,8 @@ impl Window {
             arrived: now.0,
             markers: VecDeque::new(),
             marked_at: now,
-            distance: None,
-            stuck: None,
+            delay: Delay::default(),
+            is_used_up: false,
             turns: Default::default(),
             requests: BTreeMap::new(),
             answered: BTreeMap::new(),
@@ -136,11 +135,19 @@ impl Window {
 
     /// The link's round trip without any queue, as far as it is known.
     pub fn distance(&self) -> Span {
-        self.distance.unwrap_or_default()
+        self.delay.distance()
     }
 
-    /// How much data one turn may send. A turn sends at least one record or entry, however large.
-    pub const fn turn_bytes(&self) -> usize {
+    /// How much data a turn may send that was just taken. A turn sends at least one record or entry, however large.
+    ///
+    /// A turn that comes only once in a round trip gets all the room that no other turn waits for. With only its share, a single
+    /// shard would never fill the window, and so the window would never grow.
+    pub fn turn_bytes(&self, turn: Turn) -> usize {
+        let is_alone = turn.is_once_a_round_trip() && !self.has_turns();
+        if is_alone { self.share_bytes().max(self.room_below(self.bytes)) } else { self.share_bytes() }
+    }
+
+    const fn share_bytes(&self) -> usize {
         self.bytes.div_ceil(MESSAGES)
     }
 
@@ -208,6 +215,7 @@ impl Window {
         let is_awaited = follows_turn || self.has_turns();
         if unmarked > 0 && (is_awaited || 2 * unmarked >= self.writes_bytes_max() as u64) {
             self.marked = self.sent;
+            self.is_used_up |= follows_turn && self.room_below(self.bytes) < self.share_bytes();
             self.markers.push_back(Marker { position: self.sent, sent_at: now, was_full: false });
         } else if self.markers.is_empty() || now.since(self.marked_at) < MARK_AGAIN_AFTER {
             return None;
@@ -216,9 +224,9 @@ impl Window {
         Some(Time(MARKER | self.marked))
     }
 
-    /// Ends a round. If turns are left, the window is what limits the data that is now in flight.
+    /// Ends a round. If turns are left, or one was cut short, the window is what limits the data that is now in flight.
     pub fn end_round(&mut self) {
-        if self.has_turns() {
+        if std::mem::take(&mut self.is_used_up) || self.has_turns() {
             self.markers
                 .iter_mut()
                 .rev()
@@ -240,31 +248,20 @@ impl Window {
         self.resize(now, &marker, arrived_bytes);
     }
 
-    /// In each round trip, the window doubles, grows by a quarter, or loses what is queued. It thus stays large if only some
-    /// answers are late. Draining the queue lets other senders on the link measure their distance.
+    /// In each round trip, the window doubles, grows by a quarter, stays, or loses what is queued. Draining the queue lets other
+    /// senders on the link measure their distance.
     fn resize(&mut self, now: Time, marker: &Marker, arrived_bytes: usize) {
-        let round_trip = now.since(marker.sent_at);
-        let distance = self.distance.unwrap_or(DISTANCE_MAX).min(round_trip);
-        self.distance = Some(distance);
-        let queued = Span(round_trip.0 - distance.0);
-        if queued < QUEUED_MAX {
-            self.stuck = None;
-            let growth = if 2 * queued.0 < QUEUED_MAX.0 { arrived_bytes } else { arrived_bytes / 4 };
-            if marker.was_full {
-                self.bytes = (self.bytes + growth).min(self.bytes_max);
+        let times_min = self.bytes.div_ceil(self.bytes_min);
+        let bytes = match self.delay.measure(now, now.since(marker.sent_at), times_min) {
+            Load::Light if marker.was_full => self.bytes + arrived_bytes,
+            Load::Moderate if marker.was_full => self.bytes + arrived_bytes / 4,
+            Load::Light | Load::Moderate | Load::Unclear => return,
+            Load::Queued { queued, round_trip } => {
+                let queued_bytes = arrived_bytes as u64 * queued.0 / round_trip.0;
+                self.bytes - usize::try_from(queued_bytes).unwrap_or(arrived_bytes)
             }
-        } else if self.bytes > self.bytes_min {
-            let queued_bytes =
-                usize::try_from(arrived_bytes as u64 * queued.0 / round_trip.0).unwrap_or(arrived_bytes);
-            self.bytes = (self.bytes - queued_bytes).max(self.bytes_min);
-        } else {
-            let (since, shortest) =
-                self.stuck.map_or((now, round_trip), |(since, it)| (since, it.min(round_trip)));
-            self.stuck = Some((since, shortest));
-            if now.since(since) >= REMEASURE_AFTER {
-                (self.distance, self.stuck) = (Some(shortest.min(DISTANCE_MAX)), None);
-            }
-        }
+        };
+        self.bytes = bytes.min(self.bytes_max).max(self.bytes_min);
     }
 }
 

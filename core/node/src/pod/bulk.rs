@@ -54,8 +54,8 @@ impl Turns {
             if self.chunks_left > 0 && pod.sending.has_chunk(self.peer, window) {
                 window.wait(Turn::Chunk);
             }
-            let bytes_max = window.turn_bytes().min(self.chunk_bytes_max);
             let Some(turn) = window.next_turn() else { break };
+            let bytes_max = window.turn_bytes(turn).min(self.chunk_bytes_max);
             if let Some(request) = self.take_one(now, turn, bytes_max, pod) {
                 return Some(request);
             }

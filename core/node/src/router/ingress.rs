@@ -287,15 +287,33 @@ impl Ingress {
         self.calls.entry(id).insert_entry(Box::new(open_call)).into_mut()
     }
 
-    /// Puts `stamp`, the leader's state as this pod last heard it, on a call that has none yet. The leader admits only writes
-    /// with a recent stamp. An old write gets none, since the proxy may have retried it at another pod.
-    pub fn stamp(&mut self, now: Time, id: CallId, stamp: Stamp) {
-        if let Some(open_call) = self.calls.get_mut(&id)
-            && open_call.call.stamp == Stamp::default()
-            && may_be_stamped(&self.requests, now, open_call.client)
-        {
-            open_call.call.stamp = stamp;
+    /// Puts `stamp`, the leader's state as this pod last heard it, on a call that has none yet, or on a write that has one of an
+    /// earlier leader. The leader admits only writes with a recent stamp. An old write gets none, since the proxy may have
+    /// retried it at another pod. Returns the id under which the call goes on.
+    pub fn stamp(&mut self, now: Time, id: CallId, stamp: Stamp) -> CallId {
+        let Some(open_call) = self.calls.get_mut(&id) else { return id };
+        if !may_be_stamped(&self.requests, now, open_call.client) {
+            return id;
         }
+        let is_write = || self.requests.get(&open_call.client).is_some_and(|it| !it.request.op.is_read());
+        if open_call.call.stamp == Stamp::default() {
+            open_call.call.stamp = stamp;
+        } else if open_call.call.stamp.ballot < stamp.ballot && is_write() {
+            return self.restamp(id, stamp);
+        }
+        id
+    }
+
+    /// Gives a call another stamp, and returns its new id. A refusal of the old call may still arrive. With the same id it would
+    /// reach the client, although the new call may succeed.
+    fn restamp(&mut self, id: CallId, stamp: Stamp) -> CallId {
+        self.next += 1;
+        let again = CallId(self.next);
+        if let Some(mut open_call) = self.calls.remove(&id) {
+            (open_call.call.id, open_call.call.stamp) = (again, stamp);
+            self.calls.insert(again, open_call);
+        }
+        again
     }
 
     /// The call to send, with the time left until its client's deadline filled in. `None` if the client has gone.
@@ -418,16 +436,9 @@ impl Ingress {
             Response::Stale if !may_be_stamped(&self.requests, now, client) => {
                 return self.end(client, Outcome::Unknown);
             }
-            // Send the call again with a fresh stamp, and under a new id. A refusal of the old call may still arrive. With the
-            // same id it would reach the client, although the new call may succeed.
+            // The call gets a fresh stamp when it is sent again.
             Response::Stale => {
-                self.next += 1;
-                let again = CallId(self.next);
-                if let Some(mut open_call) = self.calls.remove(&id) {
-                    open_call.call.id = again;
-                    open_call.call.stamp = Stamp::default();
-                    self.calls.insert(again, open_call);
-                }
+                let again = self.restamp(id, Stamp::default());
                 return self.actions.push_back(Action::Send(again));
             }
             // A newer batch of test data has replaced the cart, which may now be in another shard.

@@ -209,6 +209,27 @@ impl Router {
         if self.ingress.len() == 0 { Time::NEVER } else { self.check_at }
     }
 
+    /// The stamp for a call to this shard. A write needs a recent one, to show that it is not a delayed copy. If this pod has none,
+    /// it sends the default. The leader then answers `Stale`, with a fresh stamp for the retry.
+    fn stamp(&self, pod: &RouterEnv, shard: Shard) -> Stamp {
+        if let Some(own) = pod.shards.stamp(shard) {
+            return own;
+        }
+        let Some(&(last, _)) = self.stamps.get(&shard).filter(|(_, at)| pod.now.since(*at) < STAMP_KEPT)
+        else {
+            return Stamp::default();
+        };
+        let Some(replica) = pod.shards.group(shard).map(|group| group.replica()) else { return last };
+        // A replica accepts a log only from a leader that a majority has elected. No earlier leader can refuse anything from
+        // then on, and this one counts its refusals from zero. A ballot that is merely promised proves neither.
+        let (elected, _) = replica.newest();
+        if elected > last.ballot {
+            Stamp { ballot: elected, refusals: 0, time: last.time.max(replica.time()) }
+        } else {
+            last
+        }
+    }
+
     /// Sends a call to the leader of its shard. Without a known leader the call waits, or goes to one replica after the other.
     ///
     /// A wrong guess costs only time: a pod that may not serve the call answers `AskAgain`.
@@ -220,11 +241,7 @@ impl Router {
         if self.reads_by_quorum(pod, id, shard) {
             return;
         }
-        // A write needs a recent stamp from the leader, to show that it is not a delayed copy. If this pod has none, it sends the
-        // default. The leader then answers `Stale`, with a fresh stamp for the retry.
-        let last =
-            || self.stamps.get(&shard).filter(|(_, at)| now.since(*at) < STAMP_KEPT).map(|(stamp, _)| *stamp);
-        self.ingress.stamp(now, id, pod.shards.stamp(shard).or_else(last).unwrap_or_default());
+        let id = self.ingress.stamp(now, id, self.stamp(pod, shard));
         let (attempts, waited) = self.ingress.attempts(now, id);
         let guess = || self.routes.guess(shard, attempts, |peer| pod.out.is_up(peer));
         let mut to = self.routes.leader(shard);

@@ -4,6 +4,9 @@
 //! That is safe because every request carries an idempotency key: the client's own, or nginx's `$request_id`, which stays the same
 //! over all attempts.
 //!
+//! A pod gets little time to accept a connection, so that a machine that is gone delays few requests. A pod in another region
+//! needs longer. So if all attempts have failed, and one of them for that reason, nginx tries all pods again with more time.
+//!
 //! If all attempts fail, nginx may say "nothing was done" only if no attempt can have had an effect. An attempt had none if it sent
 //! no bytes, or was answered 400, 429 or 503. After any other attempt, nginx answers 504 `outcome_unknown`. The variables
 //! `$upstream_status` and `$upstream_bytes_sent` list all attempts in order.
@@ -71,24 +74,22 @@ const FIRST_PODS: &str = "        # nginx gives a request up if the list of pods
             proxy_read_timeout 2s;
             proxy_next_upstream error timeout http_502 http_503 http_504 non_idempotent;
             proxy_intercept_errors on;
+            recursive_error_pages on;
             error_page 429 = /.kassa/overloaded;
-            error_page 500 502 503 504 = /.kassa/unavailable;
+            error_page 500 502 503 504 = @far_pods;
         }
         location @first_pods_for_batch {
             proxy_pass http://first_pods;
             proxy_read_timeout 15s;
             proxy_next_upstream error timeout http_502 http_503 http_504 non_idempotent;
             proxy_intercept_errors on;
+            recursive_error_pages on;
             error_page 429 = /.kassa/overloaded;
-            error_page 500 502 503 504 = /.kassa/unavailable;
+            error_page 500 502 503 504 = @far_pods_for_batch;
         }
 ";
-/// Like [`AGAIN`], for the routes `batch_init`. Their location must repeat all error pages: with one of its own, it inherits none.
+/// Like [`AGAIN`], for the routes `batch_init`.
 const BATCH_AGAIN: &str = "error_page 502 = @first_pods_for_batch; ";
-const BATCH_PAGES: &str = "                error_page 413 = /.kassa/body;
-                error_page 429 = /.kassa/overloaded;
-                error_page 502 = @first_pods_for_batch; error_page 500 502 503 504 = /.kassa/unavailable;
-";
 
 /// The settings from which nginx's configuration is generated.
 #[derive(Clone, Debug)]
@@ -175,9 +176,10 @@ impl Front {
 
     #[must_use]
     pub fn render(&self) -> String {
-        // nginx tries each pod up to twice. The location `@refused` may add one attempt, to fetch the body of a 400.
-        let further = if self.looks_up { LOOKED_UP_MAX + 1 + self.pods.len() } else { 0 };
-        let attempts = 2 * self.pods.len() + 1 + further;
+        // nginx tries each pod up to twice as a near pod, and twice as a far one. The location `@refused` may add one attempt, to
+        // fetch the body of a 400.
+        let further = if self.looks_up { LOOKED_UP_MAX + 2 + self.pods.len() } else { 0 };
+        let attempts = 4 * self.pods.len() + 1 + further;
         let skip = |count: usize| format!("(?:[0-9-]+(?:, | : )){{{count}}}");
         let in_doubt = (0..attempts)
             .map(skip)
@@ -201,10 +203,9 @@ impl Front {
             ("@bulk_upstream@", bulk_upstream),
             ("@ready_pods@", if_looks_up(READY_PODS)),
             ("@first_upstream@", if_looks_up(&first_pods)),
-            ("@recursive@", if_looks_up("            recursive_error_pages on;\n")),
+            ("@any_pod@", if_looks_up(ANY_POD)),
             ("@again@", if_looks_up(AGAIN)),
             ("@batch_again@", if_looks_up(BATCH_AGAIN)),
-            ("@batch_pages@", if_looks_up(BATCH_PAGES)),
             ("@first_location@", if_looks_up(FIRST_PODS)),
             ("@user@", user.unwrap_or_default()),
             ("@open_files@", self.open_files_max.to_string()),

@@ -256,6 +256,49 @@ fn a_shed_request_says_so_only_if_nothing_can_have_been_done() {
     }
 }
 
+/// Stands for a pod that is too far away, or whose machine is off. Its queue is full, so the kernel ignores new connections.
+struct Unreachable {
+    listener: TcpListener,
+    _queued: TcpStream,
+}
+
+impl Unreachable {
+    fn new() -> Self {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+        rustix::net::listen(&listener, 0).expect("a shorter queue");
+        let _queued = TcpStream::connect(listener.local_addr().expect("bound")).expect("queued");
+        Self { listener, _queued }
+    }
+}
+
+/// `tests/faults/far_pods.py` has pods that really are far away.
+#[test]
+fn all_pods_are_asked_again_only_if_one_did_not_connect_in_time() {
+    const PATHS: [&str; 3] = ["/v1/customers/a%2Fb/orders/1?c=d", CHECKOUT, "/stock/batch_init/1/1/1"];
+    let unreachable = Unreachable::new();
+    let far = unreachable.listener.local_addr().expect("bound");
+    // (what the near pod does, whether the other pod is far or refuses; the near pod's requests, what the client is told)
+    let cases = [
+        (SHED, true, 4, "unavailable"),
+        (SHED, false, 2, "unavailable"),
+        (Act::Close, true, 4, "outcome_unknown"),
+        (Act::Answer(504, "{}"), false, 2, "outcome_unknown"),
+    ];
+    for ((act, is_far, requests, code), path) in
+        cases.into_iter().flat_map(|case| PATHS.map(|path| (case, path)))
+    {
+        let near = Pod::start(act);
+        let other = if is_far { far } else { own_address() };
+        let hasty = |front| Front { connect_within_ms: 100, ..front };
+        let Some(nginx) = Running::start_with(&[near.address, other], hasty) else { return };
+        let answer = nginx.post(path, "");
+        assert_eq!(problem_code(&answer), code, "{act:?} {is_far} {path}");
+        let request =
+            (format!("POST {path} HTTP/1.1"), answer.header("idempotency-key").expect("echoed").to_owned());
+        assert_eq!(near.seen(), vec![request; requests], "{act:?} {is_far}");
+    }
+}
+
 #[test]
 fn a_read_that_nobody_answered_has_changed_nothing() {
     let pods = [Pod::start(Act::Close), Pod::start(Act::Answer(504, "{}"))];

@@ -2,7 +2,7 @@
 
 use kassa::cli;
 use kassa_terminal::exit::{fail_stop, say};
-use kassa_terminal::fail;
+use kassa_terminal::{fail, log_queue};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
@@ -23,7 +23,10 @@ fn main() -> ExitCode {
     // The default of macOS is too low for a restore or for `kassa bench`. If the limit stays, a pod warns of that itself.
     let _ = kassa_platform::raise_open_files();
     match cli::run(kassa_allocator::PURGE) {
-        Ok(exit) => exit.into(),
+        Ok(exit) => {
+            log_queue::flush();
+            exit.into()
+        }
         Err(error) => {
             say(&format!("{error:#}"));
             fail::exit_of(&error).into()

@@ -40,7 +40,10 @@ echo 'slow-disk 200' >&7
 fires KassaDiskSlow 'every write takes 0.2 s longer'
 echo 'slow-disk 5000' >&7
 fires KassaReplicaBehind 'every write takes 5 s longer'
+echo 'slow-disk 20000' >&7
+fires KassaEventLoopSilent 'every write takes 20 s longer'
 echo heal >&7
+passes KassaEventLoopSilent 'its event loop runs again'
 passes KassaDiskSlow 'its disk is well again'
 passes KassaReplicaBehind 'and it has caught up'
 

@@ -25,6 +25,7 @@ tests:
       - {series: 'kassa_certificate_files_rejected{job="kassa"}', values: 0x60}
       - {series: 'kassa_oldest_reservation_age_seconds{job="kassa"}', values: 0 9 0x58}
       - {series: 'kassa_lost_volumes{job="kassa"}', values: 0x60}
+      - {series: 'kassa_event_loop_silence_seconds{job="kassa"}', values: 0.4 12 9x58}
       - {series: 'process_resident_memory_bytes{job="kassa"}', values: 70x60}
       - {series: 'kassa_memory_limit_bytes{job="kassa"}', values: 100x60}
     promql_expr_test:
@@ -113,6 +114,7 @@ tests:
       - {series: 'kassa_certificate_expiry_timestamp_seconds{job="kassa"}', values: 1209600x60}
       - {series: 'kassa_oldest_reservation_age_seconds{job="kassa"}', values: 0+30x60}
       - {series: 'kassa_lost_volumes{job="kassa"}', values: 1x60}
+      - {series: 'kassa_event_loop_silence_seconds{job="kassa"}', values: 0 0+30x59}
       - {series: 'process_resident_memory_bytes{job="kassa"}', values: 91x60}
       - {series: 'kassa_memory_limit_bytes{job="kassa"}', values: 100x60}
     promql_expr_test:
@@ -128,6 +130,7 @@ tests:
           - {labels: '{alertname="KassaReservationStuck"}', value: 1}
           - {labels: '{alertname="KassaVolumeLost"}', value: 1}
           - {labels: '{alertname="KassaMemoryHigh"}', value: 1}
+          - {labels: '{alertname="KassaEventLoopSilent"}', value: 1}
 
   - name: a newer certificate cannot be used
     interval: 30s

@@ -28,6 +28,14 @@ spec:
             summary: "{{ $value }} pods that the cluster needs do not run"
             description: They are Pending, or were never created. Their shards do not bear the loss of another pod.
             runbook: docs/troubleshooting.md#kassapodmissing
+        - alert: KassaEventLoopSilent
+          expr: kassa_event_loop_silence_seconds{job="kassa"} > 10
+          for: 30s
+          labels: {severity: warning}
+          annotations:
+            summary: "The event loop of {{ $labels.instance }} has been silent for {{ $value | humanizeDuration }}"
+            description: The pod runs, but serves nobody, and its other metrics are old. Its shards do not bear the loss of another pod.
+            runbook: docs/troubleshooting.md#kassaeventloopsilent
         - alert: KassaNoLeader
           expr: |-
             sum by (job, module) (kassa_shards_led{job="kassa"}) < max by (job, module) (kassa_shards{job="kassa"})

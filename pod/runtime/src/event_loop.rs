@@ -148,6 +148,7 @@ impl EventLoop {
         loop {
             self.wait(&mut events, idle);
             let began = Instant::now();
+            self.handle.readiness().note_active(began);
             // Read the clock only after taking the inputs from the inbox. In the other order, the process could be paused between
             // the two steps, and inputs that arrived during the pause would get a time from before their arrival.
             let now = self.clock.now();
@@ -275,7 +276,7 @@ impl EventLoop {
         if level <= self.identity.level {
             return;
         }
-        if let Err(error) = self.identity.mark(&self.path, level) {
+        if let Err(error) = self.handle.readiness().wait_for_disk(|| self.identity.mark(&self.path, level)) {
             self.fail(&error.to_string());
         }
         self.links.mark(level);

@@ -25,6 +25,9 @@ use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
+/// A pod whose event loop has begun no round for this long is not ready. Even an idle loop has several rounds a second.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+
 /// An item in the event loop's inbox.
 #[derive(Debug)]
 pub enum Event {
@@ -341,6 +344,8 @@ pub struct Readiness {
     closed_to_shops: AtomicBool,
     reasons: Mutex<Vec<String>>,
     disk_wait: Mutex<Option<DiskWait>>,
+    /// When the event loop last began a round, or ended a wait for the disk.
+    active_at: Mutex<Option<Instant>>,
 }
 
 impl Readiness {
@@ -377,10 +382,16 @@ impl Readiness {
         self.aside.store(aside, Ordering::Release);
     }
 
+    /// Records that the event loop runs.
+    pub(crate) fn note_active(&self, now: Instant) {
+        *self.active_at.lock() = Some(now);
+    }
+
     /// Runs `write`, which blocks the event loop. Clients are turned away while that write hangs.
     pub(crate) fn wait_for_disk<T>(&self, write: impl FnOnce() -> T) -> T {
         *self.disk_wait.lock() = Some(DiskWait::new(Instant::now()));
         let written = write();
+        self.note_active(Instant::now());
         *self.disk_wait.lock() = None;
         written
     }
@@ -390,8 +401,13 @@ impl Readiness {
         if self.aside.load(Ordering::Acquire) {
             return Some("this pod is much slower than the others, and turns clients away");
         }
-        let hangs = self.disk_wait.lock().as_ref().is_some_and(|wait| wait.hangs(Instant::now()));
-        hangs.then_some("this pod's disk hangs while the disks of other pods work")
+        if let Some(wait) = &*self.disk_wait.lock() {
+            return wait
+                .hangs(Instant::now())
+                .then_some("this pod's disk hangs while the disks of other pods work");
+        }
+        let is_silent = self.active_at.lock().is_some_and(|at| at.elapsed() >= SILENCE_MAX);
+        is_silent.then_some("this pod's event loop hangs")
     }
 }
 
@@ -428,6 +444,22 @@ mod tests {
         reply.send(outcome.clone().into()).unwrap();
         assert_eq!(asked.await, outcome);
         assert!(events.is_empty(), "an answered client is not gone");
+        assert_eq!(handle.ready(), Ok(()));
+    }
+
+    #[tokio::test]
+    async fn a_silent_loop_turns_clients_away_unless_it_waits_for_its_disk() {
+        let (handle, events) = Handle::channel(8, Clock::start());
+        let readiness = handle.readiness();
+        readiness.open();
+        readiness.publish(Vec::new());
+        readiness.note_active(Instant::now() - SILENCE_MAX);
+        assert_eq!(handle.ready(), Err(vec!["this pod's event loop hangs".to_owned()]));
+        assert_eq!(handle.ask(request(), WAIT).await, Outcome::Unavailable);
+        assert!(events.is_empty());
+        readiness.wait_for_disk(|| assert_eq!(handle.ready(), Ok(())));
+        assert_eq!(handle.ready(), Ok(()), "the wait for the disk was no silence");
+        readiness.note_active(Instant::now() - SILENCE_MAX / 2);
         assert_eq!(handle.ready(), Ok(()));
     }
 

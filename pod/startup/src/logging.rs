@@ -3,9 +3,12 @@
 //! A filter selects lines by their target, which is the path of the module that logs. A crate's name may be written as a
 //! path too: `kassa::fabric=debug` means `kassa_fabric=debug`.
 
+use anyhow::Context;
 use clap::ValueEnum;
+use kassa_terminal::log_queue::{self, LogQueue};
 use kassa_terminal::{fail, password};
 use std::io::{self, IsTerminal, Write};
+use tracing::warn;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
@@ -19,10 +22,10 @@ pub enum LogFormat {
     Json,
 }
 
-/// Sends the log to standard error.
+/// Sends the log to standard error, through a queue. Call [`log_queue::flush`] before the process exits.
 ///
 /// # Errors
-/// If `KASSA_LOG` is malformed.
+/// If `KASSA_LOG` is malformed, or no thread can be started.
 pub fn start(format: LogFormat) -> anyhow::Result<()> {
     let wanted = std::env::var("KASSA_LOG").unwrap_or_else(|_| LOG_DEFAULT.to_owned());
     let filter = parse(&wanted)
@@ -31,9 +34,13 @@ pub fn start(format: LogFormat) -> anyhow::Result<()> {
     let filter =
         filter.add_directive("reqwest=off".parse()?).add_directive("hyper_util::client=off".parse()?);
     let ansi = io::stderr().is_terminal();
-    // A line that cannot be written, as on a full disk, is dropped silently, because reporting the error would fail too.
+    let queue = log_queue::start(|lines| {
+        warn!(lines, "lines of the log were dropped, since they could not be written")
+    })
+    .context("the log's thread cannot be started")?;
+    // The subscriber would write its own errors past the queue.
     let builder = tracing_subscriber::fmt()
-        .with_writer(|| WithoutPasswords)
+        .with_writer(move || WithoutPasswords(queue))
         .with_env_filter(filter)
         .with_ansi(ansi)
         .log_internal_errors(false);
@@ -44,17 +51,17 @@ pub fn start(format: LogFormat) -> anyhow::Result<()> {
     started.map_err(|error| anyhow::anyhow!("the log cannot be started: {error}"))
 }
 
-/// Standard error, with the passwords of URLs hidden. The subscriber writes each line with one call, so no URL is split.
-struct WithoutPasswords;
+/// The log's queue, with the passwords of URLs hidden. The subscriber writes each line with one call, so no URL is split.
+struct WithoutPasswords(&'static LogQueue);
 
 impl Write for WithoutPasswords {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let shown = password::hide_in_text(&String::from_utf8_lossy(line));
-        io::stderr().write_all(shown.as_bytes()).map(|()| line.len())
+        self.0.push(password::hide_in_text(&String::from_utf8_lossy(line)));
+        Ok(line.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        io::stderr().flush()
+        Ok(())
     }
 }
 

@@ -1,7 +1,7 @@
 //! Ends the process with a message on stderr, without running destructors.
 
-use crate::password;
 use crate::prose::escape_prose;
+use crate::{log_queue, password};
 use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 
@@ -33,10 +33,15 @@ pub fn refused(why: &str) -> ! {
 }
 
 /// Writes one line to stderr, with control characters escaped and passwords hidden. Unlike `eprintln!`, it does not panic if
-/// stderr is a closed pipe or a file on a full disk.
+/// stderr is a closed pipe or a file on a full disk. In a process with a log, the line follows the log's queued lines, and is
+/// waited for only a moment.
 pub fn say(what: &str) {
     let what = password::hide_in_arguments(what, arguments());
-    let _ = writeln!(std::io::stderr().lock(), "kassa: {}", password::hide_in_text(&escape_prose(&what)));
+    let line = format!("kassa: {}\n", password::hide_in_text(&escape_prose(&what)));
+    match log_queue::get() {
+        Some(queue) => queue.push_last(line),
+        None => drop(std::io::stderr().write_all(line.as_bytes())),
+    }
 }
 
 /// The arguments of this process, and the values of the variables that can take an argument's place, such as `KASSA_CONFIG`.

@@ -27,7 +27,7 @@ impl EventLoop {
         self.probation = Probation::Failed(by);
         self.close_to_shops_if_stopped();
         self.node.peers().into_iter().for_each(|peer| self.tell_of_failed_probation(peer));
-        if let Err(error) = self.probation.write(&self.path) {
+        if let Err(error) = self.handle.readiness().wait_for_disk(|| self.probation.write(&self.path)) {
             self.fail(&error.to_string());
         }
     }

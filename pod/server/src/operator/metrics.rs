@@ -15,6 +15,7 @@ use kassa_protocols::collect::CollectTree;
 use kassa_runtime::Handle;
 use kassa_runtime::metrics::PodMetrics;
 use kassa_runtime::version;
+use kassa_terminal::log_queue::{self, LogQueue};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
 use prometheus_client::registry::Registry;
@@ -50,6 +51,11 @@ impl Collector for Sources {
             "kassa_ready",
             "1 if this pod is ready for requests. Otherwise 0, and /readyz gives the reason",
             ready,
+        );
+        page.value(
+            "kassa_dropped_log_lines_total",
+            "Lines of the pod's log that were dropped, because standard error was blocked or could not be written",
+            log_queue::get().map_or(0, LogQueue::dropped_lines),
         );
         self.shops(page);
         // These metrics exist only once the event loop runs.

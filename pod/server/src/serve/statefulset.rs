@@ -217,7 +217,10 @@ impl StatefulSet {
     async fn replicas(&self, kept: &mut Option<Client>, wait: Duration) -> anyhow::Result<u8> {
         let asked_at = Instant::now();
         let asking = async {
-            let client = kept.take().map_or_else(|| self.client(), Ok)?;
+            let client = match kept.take() {
+                Some(client) => client,
+                None => self.client().await?,
+            };
             let pods = self.read(&client).await?;
             *kept = Some(client);
             self.last_read.record(asked_at, pods);
@@ -227,20 +230,20 @@ impl StatefulSet {
     }
 
     /// Reads a file of the service account. The content is not cached, because Kubernetes replaces these files from time to
-    /// time.
-    fn file(&self, name: &str) -> anyhow::Result<String> {
+    /// time. Another thread reads it, since a volume that hangs must not stop the links.
+    async fn file(&self, name: &str) -> anyhow::Result<String> {
         let path = self.account.join(name);
-        std::fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))
+        tokio::fs::read_to_string(&path).await.with_context(|| format!("{} cannot be read", path.display()))
     }
 
-    fn client(&self) -> anyhow::Result<Client> {
-        let trust = Trust::only(self.file("ca.crt")?.as_bytes());
+    async fn client(&self) -> anyhow::Result<Client> {
+        let trust = Trust::only(self.file("ca.crt").await?.as_bytes());
         let tls = trust.context("the CA of the API server cannot be read")?.client_config();
         Ok(http::builder(tls).build()?)
     }
 
     async fn read(&self, client: &Client) -> anyhow::Result<u8> {
-        let (token, namespace) = (self.file("token")?, self.file("namespace")?);
+        let (token, namespace) = (self.file("token").await?, self.file("namespace").await?);
         let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", namespace.trim(), self.name);
         let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
         let request = client.get(format!("https://{host}:{}{path}", self.port)).bearer_auth(token.trim());

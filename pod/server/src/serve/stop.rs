@@ -72,6 +72,7 @@ fn end_within(most: Duration) {
         std::thread::sleep(most);
         // Every acknowledged write is on disk, so an abrupt exit is safe.
         warn!("stopping took too long; ending at once");
+        kassa_terminal::log_queue::flush();
         std::process::exit(i32::from(Exit::Done.code()));
     });
 }

@@ -31,7 +31,8 @@ Example:
   kassa doctor --machine /var/lib/kassa        before the first start: would a pod run well here?
 
 It checks the sync time and free space of each disk, file descriptors, memory, clocks, certificates, tokens, zones, settings that
-differ between pods or look like mistakes, and links that are cut, slow or work only one way. It takes a few seconds, and changes nothing.
+differ between pods or look like mistakes, lookups of names, and links that are cut, slow, keep breaking or work only one way.
+It takes a few seconds, and changes nothing.
 Exit codes: 0 nothing found, 1 something found, 3 the pods refuse the request.")]
 pub struct DoctorArgs {
     #[command(flatten)]

@@ -16,7 +16,7 @@ use kassa_contract::status::{ShardStatus, Status};
 use kassa_runtime::clock::wall_us;
 use kassa_server::loss;
 use kassa_server::operator::builds::Builds;
-use kassa_server::operator::findings::zones;
+use kassa_server::operator::findings::{of_lookups, zones};
 use kassa_server::operator::report::{planner, shards_down};
 use kassa_terminal::fail::Exit;
 use kassa_terminal::print;
@@ -104,7 +104,8 @@ fn text(survey: &Survey, problems: &[String], each_shard: bool) -> String {
     // A shard's own list of replicas lacks those on a lost disk, which a refill brings back.
     let replicas = planner(&statuses).and_then(|planner| planner.plan.replicas());
     parts.extend(replicas.and_then(loss::warning).map(str::to_owned));
-    parts.extend(zones::findings(&statuses).iter().map(|finding| format!("warning: {}", finding.what)));
+    let warnings = of_lookups(&statuses).into_iter().chain(zones::findings(&statuses));
+    parts.extend(warnings.map(|finding| format!("warning: {}", finding.what)));
     parts.extend(Builds::of(&statuses).lines());
     parts.extend(zones::layout(&statuses));
     parts.extend(verdict::locks(&statuses));

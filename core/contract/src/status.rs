@@ -26,6 +26,9 @@ pub struct Status {
     pub peers: Vec<PeerStatus>,
     /// Peers that have been silent for seconds, even if their links are still up. The event loop sets this field.
     pub unheard: Vec<u8>,
+    /// For each peer whose name was last looked up slowly or in vain, what is wrong. The event loop sets this field.
+    #[serde(default)]
+    pub lookup_problems: std::collections::BTreeMap<u8, String>,
     pub shards: Vec<ShardStatus>,
     /// The number of client requests in progress on this pod.
     pub requests: u64,
@@ -208,6 +211,9 @@ pub struct LinkStatus {
     pub round_trip_ms: Option<u64>,
     /// The reason that the peer gave when it stopped itself. Cleared when the peer returns.
     pub failure: Option<String>,
+    /// Why the link to the peer last broke, if it keeps breaking while both pods run.
+    #[serde(default)]
+    pub keeps_breaking: Option<String>,
 }
 
 impl LinkStatus {

@@ -10,15 +10,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io;
 use std::mem::discriminant;
-use std::net::IpAddr;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-/// The connect time-out for one IP address. It is short, because a peer may have moved, and its old address never answers. It
-/// is still longer than any round trip on earth.
-pub(crate) const CONNECT_MAX: Duration = Duration::from_millis(500);
 
 /// Why a link could not be made, or has ended.
 #[derive(Debug, thiserror::Error)]
@@ -35,6 +30,10 @@ pub enum LinkError {
     Refused(Refusal, Box<Timelines>),
     #[error("it refuses this pod: {0}")]
     RefusedByPeer(String),
+    #[error("no address of it is known")]
+    NoAddress,
+    #[error("it has just dialed this pod, perhaps from a new address")]
+    Seen,
     #[error("it has just started, and does not take part yet")]
     Starts,
     #[error("it closed the connection")]
@@ -88,23 +87,6 @@ pub struct Dialed {
     /// Encrypts the data for `stream`. `None` if TLS is off.
     pub sealer: Option<Sealer>,
     pub theirs: Hello,
-}
-
-/// Connects to `address`, and resolves its name each time. The IP address where the peer was last `seen` is tried first,
-/// since DNS may take half a minute to learn a new pod's name.
-///
-/// # Errors
-/// The error of the address that failed last.
-pub async fn connect(address: &str, seen: Option<IpAddr>) -> io::Result<TcpStream> {
-    let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-    // Convert an address such as `::ffff:10.0.0.1` to plain IPv4. A listener on `[::]` reports IPv4 peers in that form, but not
-    // every system can dial it.
-    if let Some(seen) = seen.map(|seen| seen.to_canonical()).zip(port)
-        && let Ok(stream) = kassa_net::connect_to_any(vec![seen.into()], CONNECT_MAX).await
-    {
-        return Ok(stream);
-    }
-    kassa_net::connect(address, CONNECT_MAX).await
 }
 
 /// The dialer's side of the handshake. Sends `hello`, and checks that the reply comes from `peer` and is acceptable.

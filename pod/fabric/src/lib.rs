@@ -11,13 +11,17 @@
 //!
 //! # Layout
 //! - [`identity`] and [`formed`]: which pod a data directory is, and of which cluster.
+//! - [`address`]: where a peer is dialed, and the lookups of its name.
 //! - [`hello`], [`handshake`] and [`tls`]: how two pods introduce and authenticate themselves.
 //! - [`meeting`]: the exchange of hellos before a pod has links. A new pod uses it for [`formation`] of the cluster, also in
 //!   an attempt of [`init`]. Every starting pod uses it for the [`roll_call`], which checks that its disk is up to date.
 //! - [`Links`]: the event loop's interface. `outgoing` and `incoming` are the two ends of a link, and [`frame`] is the codec.
 //!   `stall` decides when a link that sends nothing is cut.
-//! - `handshake_limit` bounds concurrent handshakes, `log_throttle` drops repeated warnings, and [`faults`] injects faults.
+//! - `handshake_limit` bounds concurrent handshakes, `breaks` notices a link that keeps breaking, `log_throttle` drops repeated
+//!   warnings, and [`faults`] injects faults.
 
+pub mod address;
+mod breaks;
 pub mod faults;
 pub mod formation;
 pub mod formed;
@@ -38,6 +42,7 @@ pub mod tls;
 #[cfg(test)]
 mod tests;
 
+use address::Address;
 use faults::Faults;
 use handshake::LinkError;
 use hello::{Hello, LEFT_OVER, Refusal};
@@ -302,7 +307,7 @@ pub enum Admitted<M> {
 #[derive(Clone)]
 pub struct Network {
     /// The address of each other pod.
-    pub peers: BTreeMap<PodId, String>,
+    pub peers: BTreeMap<PodId, Arc<Address>>,
     /// If set, links are encrypted, and peers must show a certificate of the cluster.
     pub tls: Option<Arc<Tls>>,
     pub timing: Timing,
@@ -338,7 +343,7 @@ where
         tasks: Mutex::default(),
     });
     let shared = Arc::new(Shared { common: common.clone(), deliver });
-    let link = |(peer, address): (PodId, String)| {
+    let link = |(peer, address): (PodId, Arc<Address>)| {
         let fault = common.faults.of(peer);
         let outgoing = Arc::new(Outgoing::new(peer, address, timing.room.backlog_bytes_max, fault));
         common.spawn(outgoing.clone().run(shared.clone()));
@@ -370,15 +375,22 @@ impl Links {
         self.common.tls.as_ref().map(|tls| tls.status())
     }
 
-    /// Reports when `peer` was last heard, and why the last dial to it failed.
+    /// Reports when `peer` was last heard, why the last dial to it failed, and whether its link keeps breaking.
     #[must_use]
     pub fn status(&self, peer: PodId) -> LinkStatus {
         LinkStatus {
             pod: peer.0,
             heard_ms_ago: self.incoming.heard(peer).and_then(|at| at.elapsed().as_millis().try_into().ok()),
             error: self.peers.get(&peer).and_then(|link| link.outgoing.error()),
+            keeps_breaking: self.peers.get(&peer).and_then(|link| link.outgoing.keeps_breaking()),
             ..LinkStatus::default()
         }
+    }
+
+    /// Says what is wrong, if the latest lookup of the name of `peer` is slow or has failed.
+    #[must_use]
+    pub fn lookup_problem(&self, peer: PodId) -> Option<String> {
+        self.peers.get(&peer)?.outgoing.address.lookup_problem()
     }
 
     /// Updates the state of the links from an event. Returns `None` if the event belongs to a superseded link.

@@ -1,7 +1,8 @@
 //! A *meeting* is the exchange of hellos (handshake messages) before a starting pod has links. The pod dials all peers and
 //! answers their dials, until it has learned its cluster's id, or whether its disk is up to date.
 
-use super::handshake::{self, CONNECT_MAX, Dialed, LinkError};
+use super::address::{Address, Call, Purpose};
+use super::handshake::{self, Dialed, LinkError};
 use super::handshake_limit::{HandshakeLimit, Permit};
 use super::hello::{Hello, Refusal, Reply};
 use super::log_throttle::LogThrottle;
@@ -10,7 +11,6 @@ use super::{Network, Timing};
 use kassa_net::connect_errors;
 use kassa_protocols::ids::PodId;
 use parking_lot::Mutex;
-use std::io::{self, ErrorKind};
 use std::mem::discriminant;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tracing::info;
 
 /// How often [`Meeting::found`] is polled. Checking after each hello is not enough, because a starting pod may also stop
@@ -79,6 +79,7 @@ pub async fn meet<M: Meeting>(
         waits: Mutex::new((String::new(), Instant::now())),
         throttle: LogThrottle::default(),
         done: Notify::new(),
+        addresses: peers.values().cloned().collect(),
         tls,
         timing,
         report: Box::new(report),
@@ -116,6 +117,7 @@ struct Shared<M> {
     waits: Mutex<(String, Instant)>,
     throttle: LogThrottle,
     done: Notify,
+    addresses: Vec<Arc<Address>>,
     tls: Option<Arc<Tls>>,
     timing: Timing,
     report: Box<dyn Fn(String) + Send + Sync>,
@@ -151,24 +153,20 @@ impl<M: Meeting> Shared<M> {
         if self.throttle.allows(&waits_for, Instant::now()) {
             info!("{line}");
         }
-        (self.report)(line);
+        let lookup = self.addresses.iter().find_map(|address| address.lookup_problem());
+        (self.report)(line + &lookup.map(|problem| format!("; {problem}")).unwrap_or_default());
     }
 }
 
 /// Dials one peer and exchanges hellos with it, again and again. [`meet`] aborts this task once the pod has heard enough.
-async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
+async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: Arc<Address>) {
     let mut backoff = shared.timing.backoff();
     loop {
         while !shared.meeting.lock().asks(peer) {
             sleep(shared.timing.dial_max).await;
         }
-        let (hello, within) = (shared.meeting.lock().hello().clone(), shared.timing.handshake);
         let probes = shared.meeting.lock().probes(peer);
-        let connected = connect(&shared, peer, &address, probes).await;
-        let dialed = timeout(within, async {
-            handshake::introduce(connected?, peer, &hello, shared.tls.as_deref()).await
-        });
-        let error = match dialed.await.unwrap_or(Err(LinkError::Silent(within))) {
+        let error = match dial(&shared, peer, &address, probes).await {
             Ok(Dialed { theirs, .. }) => match shared.learn(&theirs) {
                 // There is nothing to report. The loop still dials again, since the peer may learn more about the cluster.
                 Ok(()) => None,
@@ -179,7 +177,7 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
                 Some(LinkError::Io(error))
             }
             // The peer is not up yet. That needs no warning, since this pod already logs which peers it waits for.
-            Err(LinkError::Io(_)) => None,
+            Err(LinkError::Io(_) | LinkError::NoAddress) => None,
             Err(error) => Some(error),
         };
         if let Some(error) = error {
@@ -189,28 +187,33 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
                 shared.throttle.warn(&line, &line);
             }
         }
+        if address.lookup_problem().is_some() {
+            shared.report_progress();
+        }
         sleep(backoff.next_pause()).await;
     }
 }
 
-/// Connects to a peer. If the meeting `probes` the address, tells the meeting when the address proves vacant.
-async fn connect<M: Meeting>(
+/// Exchanges hellos with a peer once. If the meeting `probes` the address, tells the meeting when the address proves vacant.
+async fn dial<M: Meeting>(
     shared: &Shared<M>,
     peer: PodId,
-    address: &str,
+    address: &Arc<Address>,
     probes: bool,
-) -> io::Result<TcpStream> {
-    // Connecting has a shorter time-out of its own, so this one ends only a slow look-up of the name.
-    let connecting = timeout(shared.timing.handshake + CONNECT_MAX, async {
-        let address = if probes { &connect_errors::absolute(address).await? } else { address };
-        handshake::connect(address, None).await
-    });
-    let connected = connecting.await.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
-    if probes && connected.as_ref().is_err_and(connect_errors::proves_no_listener) {
+) -> Result<Dialed, LinkError> {
+    let hello = shared.meeting.lock().hello().clone();
+    let call = Call { peer, hello: &hello, tls: shared.tls.as_deref(), within: shared.timing.handshake };
+    if hello.formed.is_some() {
+        return address.dial(call).await;
+    }
+    // A pod without a cluster dials no remembered address. The pod that it looks for may have moved. And founders that heard
+    // each other without DNS would believe a broken name server that knows no name at all.
+    let dialed = address.dial_by_name(call, if probes { Purpose::Probe } else { Purpose::Dial }).await;
+    if probes && matches!(&dialed, Err(LinkError::Io(error)) if connect_errors::proves_no_listener(error)) {
         shared.meeting.lock().vacant(peer);
         shared.report_progress();
     }
-    connected
+    dialed
 }
 
 /// Answers the hello of a peer that has dialed this pod.

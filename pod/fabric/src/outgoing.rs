@@ -4,8 +4,10 @@
 //! Bytes that the socket does not take at once go to a bounded queue. One task per peer drains the queue, notices when the peer
 //! closes, and dials again.
 
+use super::address::{Address, Call};
+use super::breaks::Breaks;
 use super::faults::{LinkFault, until};
-use super::handshake::{self, Dialed, LinkError};
+use super::handshake::{Dialed, LinkError};
 use super::hello::Hello;
 use super::log_throttle::LogThrottle;
 use super::stall::has_stalled;
@@ -32,7 +34,7 @@ const SETTLED_AFTER: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct Outgoing {
     pub peer: PodId,
-    address: String,
+    pub address: Arc<Address>,
     backlog_bytes_max: usize,
     wire: Mutex<Wire>,
     fault: watch::Receiver<LinkFault>,
@@ -47,12 +49,11 @@ pub struct Outgoing {
 #[derive(Debug, Default)]
 struct Wire {
     up: Option<Up>,
-    /// The address from which the peer last dialed this pod. The next dial tries it first.
-    seen_at: Option<IpAddr>,
     backlog: BytesMut,
     cut: Option<LinkError>,
     /// Why the last dial failed.
     error: Option<String>,
+    breaks: Breaks,
 }
 
 #[derive(Debug)]
@@ -68,7 +69,7 @@ struct Up {
 impl Outgoing {
     pub fn new(
         peer: PodId,
-        address: String,
+        address: Arc<Address>,
         backlog_bytes_max: usize,
         fault: watch::Receiver<LinkFault>,
     ) -> Self {
@@ -128,8 +129,8 @@ impl Outgoing {
     /// Records that the peer has dialed this pod from `at`, and wakes the task that dials back. `boot` is the id of the
     /// peer's process.
     pub fn peer_was_seen(&self, at: IpAddr, boot: u64) {
-        let mut wire = self.wire.lock();
-        wire.seen_at = Some(at);
+        self.address.note_seen(at);
+        let wire = self.wire.lock();
         if wire.up.as_ref().is_some_and(|up| up.boot != boot) {
             // The peer has restarted, so the outgoing link leads to its old process. Cut that link now, because the old host
             // may be gone, and would then never close the connection.
@@ -138,9 +139,16 @@ impl Outgoing {
         self.seen.notify_one();
     }
 
-    /// The error of the last failed dial, or `None` if a dial has succeeded since.
+    /// The error of the last failed dial, with any problem of the lookups. `None` if a dial has succeeded since.
     pub fn error(&self) -> Option<String> {
-        self.wire.lock().error.clone()
+        let error = self.wire.lock().error.clone()?;
+        let lookup = self.address.lookup_problem().map(|problem| format!(", and {problem}"));
+        Some(error + &lookup.unwrap_or_default())
+    }
+
+    /// Why the link last broke, if it keeps breaking.
+    pub fn keeps_breaking(&self) -> Option<String> {
+        self.wire.lock().breaks.keeps_breaking(Instant::now())
     }
 
     /// Wakes the dialing task at once, for a peer that has rejoined the cluster.
@@ -175,11 +183,6 @@ impl Outgoing {
             let hello =
                 Hello { dial: shared.dials.fetch_add(1, Ordering::Relaxed), ..shared.hello.lock().clone() };
             let dialed = self.dial(&hello, &shared).await;
-            let dialed = dialed.and_then(|dialed| {
-                // A peer that is still starting only exchanges hellos, and then closes the connection. So treat the dial as
-                // failed.
-                if dialed.theirs.takes_part { Ok(dialed) } else { Err(LinkError::Starts) }
-            });
             if let Err(LinkError::Refused(why, known)) = &dialed {
                 shared.note_foreign(self.peer, why, None);
                 if why.stops(hello.pod) {
@@ -194,15 +197,19 @@ impl Outgoing {
                     info!(peer = %self.peer, "link up");
                     let why = self.keep(&shared, dialed).await;
                     info!(peer = %self.peer, "link down: {why}");
+                    self.wire.lock().breaks.note_down(Instant::now(), &why);
                     throttle.forget();
                     if began.elapsed() >= SETTLED_AFTER {
                         backoff.reset();
                     }
                 }
+                Err(LinkError::Seen) => continue,
                 Err(error) => {
                     let line = format!("no link to {} at {}: {error}", self.peer, self.address);
                     throttle.warn(&line, &line);
-                    self.wire.lock().error = Some(format!("{}: {error}", self.address));
+                    let mut wire = self.wire.lock();
+                    wire.error = Some(format!("{}: {error}", self.address));
+                    wire.breaks.note_failed_dial();
                 }
             }
             tokio::select! {
@@ -217,18 +224,7 @@ impl Outgoing {
         if timeout(within, until(&mut self.fault.clone(), LinkFault::lets_talk)).await.is_err() {
             return Err(LinkError::Silent(within));
         }
-        let talk = async {
-            let stream = loop {
-                let seen = self.wire.lock().seen_at.take();
-                tokio::select! {
-                    connected = handshake::connect(&self.address, seen) => break connected?,
-                    // The peer has just dialed this pod, perhaps from a new address. Start again with that address.
-                    () = self.seen.notified() => {}
-                }
-            };
-            handshake::introduce(stream, self.peer, hello, shared.tls.as_deref()).await
-        };
-        timeout(within, talk).await.unwrap_or(Err(LinkError::Silent(within)))
+        self.address.dial(Call { peer: self.peer, hello, tls: shared.tls.as_deref(), within }).await
     }
 
     /// Runs one link until it ends, and returns the reason.
@@ -245,6 +241,7 @@ impl Outgoing {
             let (stream, boot, since) = (stream.clone(), theirs.boot, Instant::now());
             wire.up = Some(Up { link, stream, sealer, boot, since });
             (wire.cut, wire.error) = (None, None);
+            wire.breaks.note_up(boot);
         }
         // Check again that the peer has the right disk. When the cluster replaces a peer's disk, this pod cuts the link in
         // `wire.up`. If that happened just after the handshake, this link was not in `wire.up` yet, and so was not cut.
@@ -256,6 +253,7 @@ impl Outgoing {
             error = peer_ends(&stream) => error,
             error = self.drain(&stream, stall) => error,
             () = self.wait_for_cut() => LinkError::Closed,
+            never = self.address.recheck() => never,
         };
         let cut = {
             let mut wire = self.wire.lock();

@@ -2,8 +2,10 @@
 
 mod inbox;
 mod moves;
+mod names;
 
 use super::Network;
+use super::address::Address;
 use super::faults::Faults;
 use super::formation::Forming;
 use super::formed::Formed;
@@ -105,13 +107,24 @@ impl Pod {
         peer: impl ToString,
         inbox: usize,
     ) -> Self {
+        Self::start_at(tls, timing, me, listener, Address::new(peer.to_string()), inbox)
+    }
+
+    fn start_at(
+        tls: &Security,
+        timing: Timing,
+        me: u8,
+        listener: TcpListener,
+        peer: Arc<Address>,
+        inbox: usize,
+    ) -> Self {
         listener.set_nonblocking(true).unwrap();
         let listener = tokio::net::TcpListener::from_std(listener).unwrap();
         let (sender, events) = bounded(inbox);
         let deliver = Box::new(move |event| {
             sender.try_send(event).map_err(crossbeam_channel::TrySendError::into_inner)
         });
-        let peers = BTreeMap::from([(PodId(1 - me), peer.to_string())]);
+        let peers = BTreeMap::from([(PodId(1 - me), peer)]);
         let boot = u64::from(rand::random::<u32>());
         let faults = Arc::new(Faults::none([PodId(1 - me)]));
         let network = Network { peers, tls: tls.clone(), timing };
@@ -448,9 +461,9 @@ async fn pods_form_one_cluster_and_a_wiped_one_does_not_join() {
         })
         .collect();
     let pods: std::collections::BTreeSet<PodId> = (0..3).map(PodId).collect();
-    let peers = |me: u8| -> BTreeMap<PodId, String> {
+    let peers = |me: u8| -> BTreeMap<PodId, Arc<Address>> {
         let others = (0..3_u8).filter(|&pod| pod != me);
-        others.map(|pod| (PodId(pod), listeners[usize::from(pod)].1.to_string())).collect()
+        others.map(|pod| (PodId(pod), Address::new(listeners[usize::from(pod)].1.to_string()))).collect()
     };
     let unformed = |pod: u8, disk: u128| Hello {
         disk: DiskId(disk),
@@ -492,7 +505,8 @@ async fn pods_form_one_cluster_and_a_wiped_one_does_not_join() {
     let (said, heard) = bounded(64);
     let report = move |waits_for| drop(said.try_send(waits_for));
     let wiped = Forming::new(unformed(2, 99), pods.clone(), 3, None);
-    let peers = [(PodId(0), zero_at.to_string()), (PodId(1), "127.0.0.1:1".to_owned())].into();
+    let peers = [(PodId(0), zero_at.to_string()), (PodId(1), "127.0.0.1:1".to_owned())];
+    let peers = peers.map(|(pod, name)| (pod, Address::new(name))).into();
     let late = Network { peers, tls: None, timing: TIMING };
     // A restarted pod has a new socket. The old one may still hold hellos from before the cluster formed.
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

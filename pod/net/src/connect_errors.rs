@@ -13,8 +13,8 @@ const NO_SUCH_NAME: [&str; 5] = [
     "nodename nor servname provided, or not known",
 ];
 
-/// Whether this error of [`crate::connect`] proves the address vacant: the host refuses the connection, or DNS says that the name
-/// does not exist.
+/// Whether this error of a lookup or of [`crate::connect_to_any`] proves the address vacant: the host refuses the connection,
+/// or DNS says that the name does not exist.
 #[must_use]
 pub fn proves_no_listener(error: &io::Error) -> bool {
     error.kind() == ErrorKind::ConnectionRefused || is_unknown_name(error)
@@ -25,6 +25,12 @@ pub fn proves_no_listener(error: &io::Error) -> bool {
 pub fn is_unknown_name(error: &io::Error) -> bool {
     let text = error.to_string();
     NO_SUCH_NAME.iter().any(|end| text.ends_with(end))
+}
+
+/// The resolver's reason for a failed lookup, without the standard library's preamble.
+#[must_use]
+pub fn lookup_cause(error: &io::Error) -> String {
+    error.to_string().trim_start_matches("failed to lookup address information: ").to_owned()
 }
 
 /// Ranks the errors from the addresses of one host. An address that this machine cannot use says nothing about the host, while a
@@ -46,7 +52,7 @@ pub(crate) fn doubt(error: &io::Error) -> u8 {
 /// # Errors
 /// If DNS does not say whether the service exists.
 pub async fn absolute(address: &str) -> io::Result<String> {
-    let resolv_conf = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
+    let resolv_conf = tokio::fs::read_to_string("/etc/resolv.conf").await.unwrap_or_default();
     let Some((pod, service)) = in_namespace(address, &resolv_conf) else { return Ok(address.to_owned()) };
     match lookup_host(&service).await.map(drop) {
         Ok(()) => Ok(format!("{pod}.{service}")),
@@ -68,12 +74,11 @@ fn in_namespace<'a>(address: &'a str, resolv_conf: &str) -> Option<(&'a str, Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     #[tokio::test]
     async fn only_a_definite_answer_proves_that_nothing_runs() {
         // The resolver knows without asking a server that no name has an empty label.
-        let unknown = crate::connect("kassa..invalid:1", Duration::MAX).await.unwrap_err();
+        let unknown = lookup_host("kassa..invalid:1").await.map(drop).unwrap_err();
         assert!(proves_no_listener(&unknown), "{unknown}");
         let servfail = "failed to lookup address information: Temporary failure in name resolution";
         for error in [io::Error::other(servfail), Errno::TIMEDOUT.into(), Errno::MFILE.into()] {

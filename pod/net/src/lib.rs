@@ -3,7 +3,7 @@
 //! # Layout
 //! | part | job |
 //! |---|---|
-//! | [`listen`], [`connect`] | TCP sockets that work with IPv4, IPv6 or both |
+//! | [`listen`], [`connect_to_any`] | TCP sockets that work with IPv4, IPv6 or both |
 //! | [`connect_errors`] | whether a failed connection proves that nothing runs at an address |
 //! | [`http`] | the settings of HTTP clients |
 //! | [`Backoff`] | the pauses between attempts |
@@ -16,4 +16,4 @@ mod tcp;
 pub mod trust;
 
 pub use backoff::Backoff;
-pub use tcp::{connect, connect_to_any, listen};
+pub use tcp::{connect_to_any, listen};

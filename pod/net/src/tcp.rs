@@ -7,7 +7,7 @@ use rustix::net::sockopt::set_ipv6_v6only;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::timeout;
 use tracing::info;
 
@@ -55,16 +55,8 @@ fn bind(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// Resolves `HOST:PORT`, and connects to the address that accepts first. `within` is the time-out for each address.
-///
-/// # Errors
-/// If the name cannot be resolved, or no address accepts. See [`connect_to_any`] for the second case.
-pub async fn connect(address: &str, within: Duration) -> io::Result<TcpStream> {
-    connect_to_any(lookup_host(address).await?.collect(), within).await
-}
-
 /// Connects to the address that accepts first, using Happy Eyeballs (RFC 8305). The attempts overlap and alternate between IPv6
-/// and IPv4, so an address that does not answer costs little time.
+/// and IPv4, so an address that does not answer costs little time. `within` is the time-out for each address.
 ///
 /// # Errors
 /// If no address accepts in time. The error is from the attempt that leaves the most doubt whether a server runs.

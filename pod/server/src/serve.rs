@@ -28,6 +28,7 @@ use args::{read_settings, settings_in_effect};
 use kassa_api::hosts::Hosts;
 use kassa_api::{Front, Shop, port};
 use kassa_fabric::Network;
+use kassa_fabric::address::Address;
 use kassa_protocols::collect::CollectTree;
 use kassa_runtime::Handle;
 use kassa_runtime::clock::Clock;
@@ -95,8 +96,8 @@ fn io_threads() -> usize {
 
 async fn serve(config: Config, limits: Limits, args: &ServeArgs, purge: Option<fn()>) -> anyhow::Result<()> {
     let mut peers: BTreeMap<_, _> =
-        config.addresses().map(|(pod, address)| (pod, address.clone())).collect_tree();
-    let peer_address = peers.remove(&config.pod);
+        config.addresses().map(|(pod, address)| (pod, Address::new(address.clone()))).collect_tree();
+    let peer_address = peers.remove(&config.pod).map(|address| address.to_string());
     let faults = Faults::none(peers.keys().copied(), Clock::start());
     if args.faults_from_stdin {
         faults::obey_stdin(faults.clone(), &config)?;

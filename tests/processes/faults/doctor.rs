@@ -87,6 +87,24 @@ fn hidden_faults_are_named() {
     finds(&plan, &[lasting[0], lasting[1], ("clock", "pod 0: its clock has jumped by")]);
 }
 
+/// The resolver knows without asking a server that no name has an empty label.
+#[test]
+fn a_name_that_does_not_resolve_is_named_although_the_pods_have_found_each_other() {
+    let dir = tempfile::tempdir().unwrap();
+    let plan = Plan::new(dir.path(), 3, &["--set=cluster.shards=2"]);
+    let mut pods = plan.start_all();
+    pods[0].kill();
+    pods[0] = Plan { peers: plan.peers.replace("1=127.0.0.1", "1=kassa..invalid"), ..plan.clone() }.start(0);
+    pods[0].wait_ready();
+    let problem = format!("the lookup of the name kassa..invalid:{} has failed", plan.fabric(1));
+    pods[0].wait_line(&problem);
+    finds(&plan, &[("name_lookup", &format!("pod 0: {problem}"))]);
+    eventually_some("`kassa status` warns", || {
+        let (code, text) = printed(&mut plan.operate(1, &["status"]));
+        (code == Some(0) && text.contains(&format!("warning: pod 0: {problem}"))).then_some(()).ok_or(text)
+    });
+}
+
 #[test]
 fn a_file_that_lets_empty_disks_form_a_shop_is_named_and_a_variable_or_a_flag_is_not() {
     let dir = tempfile::tempdir().unwrap();

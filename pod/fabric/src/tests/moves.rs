@@ -1,6 +1,6 @@
 //! Pods whose addresses change.
 
-use super::super::handshake::connect;
+use super::super::address::Call;
 use super::*;
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -40,16 +40,19 @@ async fn the_link_to_a_pod_that_was_started_elsewhere_is_given_up_at_once() {
     assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_address_where_nobody_answers_holds_up_none_that_does() {
-    let (_listener, address) = listen();
+    let (listener, address) = listen();
+    let _one = Pod::start(&None, 1, listener, "127.0.0.1:1", 64);
     // Imitate a machine that is off: fill a listener's accept queue, so that the kernel drops further connection attempts.
     let deaf = tokio::net::TcpSocket::new_v4().unwrap();
     deaf.bind((ELSEWHERE, address.port()).into()).unwrap();
     let deaf = deaf.listen(0).unwrap();
     let _queued = TcpStream::connect(deaf.local_addr().unwrap()).unwrap();
     let began = Instant::now();
-    let found = connect(&address.to_string(), Some(ELSEWHERE)).await.unwrap();
-    assert_eq!(found.peer_addr().unwrap(), address);
+    let peer = Address::new(address.to_string());
+    peer.note_seen(ELSEWHERE);
+    let call = Call { peer: PodId(1), hello: &hello(0, 1, 1), tls: None, within: PATIENCE };
+    assert_eq!(peer.dial(call).await.unwrap().stream.peer_addr().unwrap(), address);
     assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
 }

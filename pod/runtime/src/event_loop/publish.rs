@@ -7,6 +7,7 @@ use kassa_contract::ledger::Origin;
 use kassa_contract::status::{Cost, LinkStatus, RefusedStatus, Status};
 use kassa_fabric::identity::Identity;
 use kassa_protocols::collect::CollectTree;
+use kassa_protocols::ids::PodId;
 use kassa_protocols::time::{Span, Time};
 use std::time::Duration;
 
@@ -53,7 +54,10 @@ impl EventLoop {
         };
         let links: Vec<LinkStatus> = self.node.peers().into_iter().map(link).collect();
         let unheard = links.iter().filter(|link| link.is_heard() == Some(false)).map(|link| link.pod);
-        let status = Status { unheard: unheard.collect(), ..status };
+        let lookup_problem =
+            |link: &LinkStatus| Some((link.pod, self.links.lookup_problem(PodId(link.pod))?));
+        let lookup_problems = links.iter().filter_map(lookup_problem).collect_tree();
+        let status = Status { unheard: unheard.collect(), lookup_problems, ..status };
         let Identity { formed, fixed, .. } = &self.identity;
         let origin = Origin {
             cluster: formed.as_ref().map(|formed| formed.cluster.to_string()).unwrap_or_default(),

@@ -40,6 +40,18 @@ pub(super) fn aside(status: &Status) -> Option<String> {
         .then(|| format!("pod {}: it is much slower than the other pods, and turns clients away", status.pod))
 }
 
+/// One finding for each pod whose lookups of names are slow or fail. The name of a pod that does not answer need not exist, and
+/// the finding about that pod says how its lookup went.
+#[must_use]
+pub fn of_lookups(statuses: &[&Status]) -> Vec<Finding> {
+    let runs = |pod: u8| statuses.iter().any(|status| status.pod == pod || status.hears(pod));
+    let of_pod = |status: &&Status| {
+        let (_, problem) = status.lookup_problems.iter().find(|(peer, _)| runs(**peer))?;
+        Some(Kind::NameLookup.found(format!("pod {}: {problem}", status.pod)))
+    };
+    statuses.iter().filter_map(of_pod).collect()
+}
+
 /// Reports the pods of another cluster. A pod that had left its cluster is also listed as refused, with better advice, and is
 /// left to [`refused`].
 fn foreign(statuses: &[&Status]) -> Vec<String> {

@@ -57,10 +57,14 @@ kinds! {
         "Check firewalls and network policies in this direction, and the address in `peers`.";
     LinkCut: "Their messages take a detour if a third pod reaches both. Otherwise only the side with a majority sells.",
         "Check the network between them, the addresses in `peers`, and their certificates.";
+    LinkBreaks: "Both pods run, and small messages pass. But the network between them loses data or ends connections, so a pod may fall behind.",
+        "Check the network between them for lost packets, for an MTU that is too large for the path, and for a firewall or proxy that ends connections.";
     DiskSlow: "A checkout waits for two syncs, one after the other. A pod that is much slower than the rest gives its leaders away.",
         "Find out what else uses the disk, or move the pod to a faster one.";
     LinkSlow: "Checkouts that need this link wait for it several times.",
         "Check the network between them, and whether their machines are overloaded.";
+    NameLookup: "Links keep working at the addresses that the pods know. But a pod that restarts or moves may be found late, or not at all.",
+        "Check the name servers in /etc/resolv.conf, and the names in `peers`. The name of a pod that has just started may take half a minute to appear.";
     Certificate: "Pods refuse a pod whose certificate has expired. A certificate ends with the first of the intermediate CAs in its file, if that is sooner.",
         "Have a new one issued, or make it with `kassa certs leaf DIR --replace`, and copy it to the pod. No restart is needed.";
     Configuration: "The pods behave differently, so what a client sees depends on which one answers.",

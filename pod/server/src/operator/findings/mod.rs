@@ -5,7 +5,7 @@ pub mod config_hints;
 mod kind;
 pub mod zones;
 
-pub use cluster::of_statuses;
+pub use cluster::{of_lookups, of_statuses};
 pub use kind::{Finding, Kind};
 
 use super::report::{
@@ -57,6 +57,7 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     found.extend(silent.into_iter().map(|pod| of_silent(reports, pod)));
     found.extend(reports.iter().flat_map(|report| of_pod(report, now_s)));
     found.extend(of_links(reports, &statuses));
+    found.extend(of_lookups(&statuses));
     let ahead_s = reports
         .iter()
         .map(|report| report.ledger_ahead_s)
@@ -90,6 +91,12 @@ fn link(from: &Report, to: u8) -> Option<&LinkStatus> {
     from.links.iter().find(|link| link.pod == to)
 }
 
+/// Says so if a link keeps breaking.
+fn breaking(from: &Report, to: u8) -> Option<String> {
+    let why = link(from, to)?.keeps_breaking.as_ref()?;
+    Some(format!("the link from pod {} to pod {to} keeps breaking ({why})", from.status.pod))
+}
+
 /// The finding for a pod that does not answer, with the reason if another pod knows it.
 #[must_use]
 pub fn of_silent(reports: &[Report], pod: u8) -> Finding {
@@ -102,6 +109,8 @@ pub fn of_silent(reports: &[Report], pod: u8) -> Finding {
         links().find_map(|link| link.error.as_ref()).map_or_else(String::new, |why| format!(" at {why}"));
     if is_awaited(&statuses, pod) {
         Kind::PodAwaited.found(format!("pod {pod} is new, and does not answer yet{why}"))
+    } else if let Some(breaks) = reports.iter().find_map(|report| breaking(report, pod)) {
+        Kind::LinkBreaks.found(format!("pod {pod} does not answer, and {breaks}"))
     } else if is_heard(&statuses, pod) {
         Kind::PodLate.found(format!("pod {pod} runs, but did not answer in time"))
     } else {
@@ -200,6 +209,9 @@ fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
         }
         (false, true) => Some(one_way(a, b, at_a)),
         (true, false) => Some(one_way(b, a, at_b)),
+        (true, true) if let Some(breaks) = breaking(one, b).or_else(|| breaking(other, a)) => {
+            Some(Kind::LinkBreaks.found(breaks))
+        }
         (true, true) => {
             // A slow disk also delays a pod's replies, and so lengthens the measured round trip. Blame the network only if both
             // pods' disks are fast.
@@ -284,6 +296,28 @@ mod tests {
         assert_eq!(kinds(&pods), [Kind::PodLate, Kind::PodLate]);
         pods[0].status.unheard = vec![2];
         assert_eq!(kinds(&pods), [Kind::PodSilent, Kind::PodLate]);
+    }
+
+    #[test]
+    fn a_link_that_keeps_breaking_is_blamed_on_the_network() {
+        let mut pods = healthy();
+        pods[0].status.peers = [1, 2].map(|pod| PeerStatus { pod, up: true }).into();
+        pods[1].links[2].keeps_breaking = Some("timed out".to_owned());
+        let found = |pods: &[Report]| {
+            let [Finding { kind, what, .. }] = of_reports(pods).try_into().unwrap();
+            (kind, what)
+        };
+        let breaks = "the link from pod 1 to pod 2 keeps breaking (timed out)";
+        assert_eq!(found(&pods), (Kind::LinkBreaks, breaks.to_owned()));
+        assert_eq!(found(&pods[..2]), (Kind::LinkBreaks, format!("pod 2 does not answer, and {breaks}")));
+    }
+
+    #[test]
+    fn a_lookup_is_a_finding_only_while_its_pod_runs() {
+        let mut pods = healthy();
+        pods[0].status.lookup_problems = [(2, "the lookup has failed".to_owned())].into();
+        assert_eq!(of_reports(&pods), [Kind::NameLookup.found("pod 0: the lookup has failed".to_owned())]);
+        assert_eq!(of_reports(&pods[..2]), [Kind::PodSilent.found("pod 2 does not answer".to_owned())]);
     }
 
     #[test]

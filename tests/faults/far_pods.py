@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""Each of three regions has one pod. The nginx of one region must sell while its own pod is dead, and while that pod restarts.
+It must prefer its own pod before and afterwards. Prints what purchases and the failover cost. Skips without root.
+
+    [ROUND_TRIPS_MS='40 150 300'] tests/faults/far_pods.py [KASSA [PORT]]
+"""
+
+import os
+import re
+import statistics
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from wide_network import run_in_namespaces
+from wide_shop import FRONT, NGINX, OPERATOR, PODS, open_shop, wait_until
+
+ITEMS = 48
+OWN_POD, FAR_PODS = 0, (1, 2)
+
+
+def buy_each_item(shop, name, clients):
+    """Returns the seconds of each purchase, and how many answers were failures."""
+
+    def buy(item):
+        began = time.monotonic()
+        failures = shop.buy(f"{name}-{item}", item)
+        return time.monotonic() - began, failures
+
+    with ThreadPoolExecutor(clients) as pool:
+        seconds, failures = zip(*pool.map(buy, range(ITEMS)), strict=True)
+    return seconds, sum(failures)
+
+
+def median_purchase_s(shop, name):
+    seconds, failures = buy_each_item(shop, name, clients=8)
+    assert failures == 0, f"{name}: {failures} purchases have failed"
+    return statistics.median(seconds)
+
+
+def far_requests(shop):
+    metrics = "".join(shop.ask(OPERATOR + pod, "GET", "/metrics")[1] for pod in FAR_PODS)
+    return sum(map(float, re.findall(r"^kassa_http_requests_total.*/v1/.* (\S+)$", metrics, re.MULTILINE)))
+
+
+def own_pod_takes_all(shop, name):
+    before = far_requests(shop)
+    buy_each_item(shop, name, clients=ITEMS)
+    return far_requests(shop) == before
+
+
+def has_even_leaders(shop):
+    leaders = [shard["leader"] for shard in shop.shards(OWN_POD).values()]
+    return None not in leaders and min(map(leaders.count, PODS)) >= len(leaders) // len(PODS) > 0
+
+
+def check(kassa, port, round_trip_ms):
+    def round_trip_s(*places):
+        return 0 if set(places) == {NGINX, OWN_POD} else round_trip_ms / 1000
+
+    with open_shop(kassa, port, round_trip_s) as shop:
+        for pod in PODS:
+            shop.start_pod(pod)
+        shop.wait_until_ready()
+        wait_until("each pod leads its share", lambda: has_even_leaders(shop))
+        shop.start_nginx(FAR_PODS)
+        shop.stock(ITEMS)
+        wait_until("nginx prefers its own pod", lambda: own_pod_takes_all(shop, "first"))
+        near_s = median_purchase_s(shop, "near")
+
+        shop.kill(OWN_POD)
+        failover_s, failures = buy_each_item(shop, "failover", clients=ITEMS)
+        far_s = median_purchase_s(shop, "far")
+        assert far_requests(shop) >= ITEMS, "the far pods' requests are not counted"
+        assert shop.is_ready(FRONT), "nginx sells, but says that it is not ready"
+
+        # A pod that waits for its disk or its cluster accepts connections, and answers 503.
+        data = shop.folder / f"disk-{OWN_POD}" / "data"
+        kept = data.rename(data.with_name("kept"))
+        shop.start_pod(OWN_POD)
+        wait_until("the pod listens", lambda: shop.ask(OWN_POD, "GET", "/healthz")[0] == 200)
+        median_purchase_s(shop, "starting")
+        assert all(shop.is_ready(FRONT) for _ in PODS), "nginx sells, but says that it is not ready"
+        shop.kill(OWN_POD)
+        data.rename(data.with_name("empty"))
+        kept.rename(data)
+
+        shop.start_pod(OWN_POD)
+        buy_each_item(shop, "restart", clients=8)
+        shop.wait_until_ready()
+        wait_until("nginx prefers its own pod again", lambda: own_pod_takes_all(shop, "last"))
+    print(
+        f"at {round_trip_ms} ms, a purchase takes {near_s:.2f} s, and {far_s:.2f} s through the far pods; "
+        f"all shards sell {max(failover_s):.2f} s after the kill, and {ITEMS} clients have seen {failures} failures"
+    )
+
+
+if sys.argv[1:2] == ["--in-namespace"]:
+    check(sys.argv[2], int(sys.argv[3]), int(sys.argv[4]))
+else:
+    program, first_port = sys.argv[1:] + ["target/release/kassa", "18000"][len(sys.argv) - 1 :]
+    distances = os.environ.get("ROUND_TRIPS_MS", "40 150 300").split()
+    sys.exit(max(abs(run_in_namespaces(program, first_port, distance)) for distance in distances))

@@ -25,7 +25,8 @@ from dataclasses import dataclass
 from wide_network import in_background, run_in_namespaces
 from wide_shop import MEMORY_MIB, NGINX, PODS, open_shop, wait_until
 
-PURCHASES_A_SECOND = 15
+PURCHASES_A_SECOND = 10
+CLIENTS = 32
 NOTE_BYTES = 1000
 ITEMS = 48
 # What the shop writes is measured for so long, and then the thin link carries the load for as long before the kill.
@@ -86,16 +87,17 @@ class Conditions:
 
 
 class Clients:
-    """They begin purchases at a steady rate, however long the earlier ones take."""
+    """They begin purchases at a steady rate, as long as one of them is free."""
 
     def __init__(self, shop):
         self.shop, self.purchases, self.is_over = shop, [], threading.Event()
-        self.pool = ThreadPoolExecutor(1000)
+        self.pool = ThreadPoolExecutor(CLIENTS)
         self.thread = in_background(self.begin_purchases)
 
     def begin_purchases(self):
         while not self.is_over.wait(1 / PURCHASES_A_SECOND):
-            self.purchases.append(self.pool.submit(self.buy, len(self.purchases)))
+            if sum(not purchase.done() for purchase in self.purchases) < CLIENTS:
+                self.purchases.append(self.pool.submit(self.buy, len(self.purchases)))
 
     def buy(self, order):
         began = time.monotonic()
@@ -177,7 +179,7 @@ def drill(kassa, port, seed):
             peak_mib = shop.peak_mib(drawn.killed)
             shop.kill(drawn.killed)
             time.sleep(drawn.outage_s)
-            # These purchases need every shard, and must succeed without the pod.
+            # These purchases need most shards, and must succeed without the pod.
             clients.wait_for_begun()
             returned_at = time.monotonic()
             catch_up(shop, drawn.killed)

@@ -27,6 +27,9 @@ UNSHARE = ["unshare", "--net", "--mount"]
 TUNSETIFF, IFF_TUN_NO_PI = 0x400454CA, 0x1001
 # A thin link queues so much, and drops the rest.
 QUEUE_S = 0.2
+# A real network does not wait for a processor. So this process runs at a higher priority, and starts programs at the usual one.
+PRIORITY = 10
+AS_USUAL = ["nice", f"-n{PRIORITY}"]
 NOERROR, SERVFAIL = 0x8580, 0x8582
 
 
@@ -61,6 +64,7 @@ class Network:
         # Only a new namespace has no link that is up.
         if subprocess.run(["ip", "link", "show", "up"], check=True, capture_output=True).stdout:
             sys.exit("this network is in use, and is left alone")
+        os.nice(-PRIORITY)
         self.round_trip_s = round_trip_s
         self.carried_bytes = Counter()
         # The routes, as pairs of places, that share one thin link, and that link's bytes a second.

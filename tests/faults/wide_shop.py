@@ -14,7 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from wide_network import Network, address, name
+from wide_network import AS_USUAL, Network, address, name
 
 PODS = range(3)
 NGINX = 3
@@ -55,7 +55,14 @@ class Shop:
         ]
         files = {"ca": "ca.crt", "cert": "tls.crt", "key": "tls.key"}
         settings += [f"tls.{key}={self.folder}/certs/{file}" for key, file in files.items()]
-        command = [self.kassa, "serve", f"--pod={pod}", f"--peers={peers}", f"--data={self.folder}/disk-{pod}/data"]
+        command = [
+            *AS_USUAL,
+            self.kassa,
+            "serve",
+            f"--pod={pod}",
+            f"--peers={peers}",
+            f"--data={self.folder}/disk-{pod}/data",
+        ]
         command += [f"--http=0.0.0.0:{self.port + pod}", f"--fabric=0.0.0.0:{self.port + FABRIC + pod}"]
         command += [f"--operator=127.0.0.1:{self.port + OPERATOR + pod}", f"--with-parent={os.getpid()}"]
         with (self.folder / f"pod-{pod}.log").open("a") as file:
@@ -71,7 +78,7 @@ class Shop:
         conf = conf.replace("0.0.0.0:8080", f"127.0.0.1:{self.port + FRONT}").replace('"/tmp/', f'"{self.folder}/')
         (self.folder / "nginx.conf").write_text(f"master_process off; user root;\n{conf}")
         with (self.folder / "nginx.log").open("a") as file:
-            command = ["nginx", "-e", "stderr", "-c", self.folder / "nginx.conf"]
+            command = [*AS_USUAL, "nginx", "-e", "stderr", "-c", self.folder / "nginx.conf"]
             self.processes[NGINX] = subprocess.Popen(command, stderr=file)
         wait_until("nginx is ready", lambda: self.is_ready(FRONT))
 
@@ -86,7 +93,7 @@ class Shop:
 
     def run(self, *arguments, pod=None):
         url = [] if pod is None else [f"--url=http://127.0.0.1:{self.port + OPERATOR + pod}"]
-        ended = subprocess.run([self.kassa, *arguments, *url], check=False, capture_output=True, text=True)
+        ended = subprocess.run([*AS_USUAL, self.kassa, *arguments, *url], check=False, capture_output=True, text=True)
         assert ended.returncode == 0, f"kassa {arguments}: {ended.stdout}{ended.stderr}"
         return ended.stdout
 

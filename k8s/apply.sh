@@ -16,14 +16,14 @@ overlay=$(cd "$1" && pwd)
 shift
 
 IS_KASSA='and (eq .kind "StatefulSet") (eq .metadata.name "kassa")'
-# A field that is not set is printed as "-".
-STRATEGY='{{or .spec.updateStrategy.type "-"}} {{with .spec.updateStrategy.rollingUpdate}}{{or .partition 0}}{{else}}-{{end}}'
+# Without `rollingUpdate`, the partition is printed as "-".
+STRATEGY='{{.spec.updateStrategy.type}} {{with .spec.updateStrategy.rollingUpdate}}{{or .partition 0}}{{else}}-{{end}}'
 PODS=app.kubernetes.io/name=kassa
 
 # The overlay knows the namespace. If the cluster cannot be asked, the script ends here.
 running=$("${kubectl[@]}" get --kustomize "$overlay" --ignore-not-found --output "go-template={{range .items}}{{if $IS_KASSA}}\
-{{.spec.replicas}} {{or .status.readyReplicas 0}} {{.metadata.namespace}} $STRATEGY{{end}}{{end}}")
-read -r replicas ready_pods namespace strategy partition <<<"$running"
+{{.spec.replicas}} {{or .status.readyReplicas 0}} {{.metadata.namespace}}{{end}}{{end}}")
+read -r replicas ready_pods namespace <<<"$running"
 
 work=$(mktemp -d)
 is_held_back=false
@@ -53,8 +53,7 @@ is_updated_by_hand() {
   wanted=$("${kubectl[@]}" create --dry-run=client --validate=false --kustomize "$overlay" \
     --output "go-template={{if $IS_KASSA}}$STRATEGY{{end}}") || exit
   read -r type own_partition <<<"$wanted"
-  [ "$type" != - ] || type=$strategy
-  [ "$type" != RollingUpdate ] || [ "$own_partition" != - ]
+  [ "$type" = OnDelete ] || [ "$own_partition" != - ]
 }
 
 # Prints `needless` if the other pods have the newest revision already, `ready` if the last pod has it and is ready, and otherwise
@@ -110,7 +109,8 @@ if [ -z "$replicas" ] || is_dry_run "$@" || is_updated_by_hand; then
 elif [ "$replicas" = 0 ] || [ "$ready_pods" = 0 ]; then
   # A pod cannot become ready alone, so a trial would hold up a fix for good.
   apply "$@"
-  [[ $partition == [-0] ]] || set_partition 0
+  # Without any partition, as after a first installation, a deleted pod may come back with its old revision.
+  set_partition 0
   [ "$replicas" = 0 ] || cat <<END
 No pod is ready, so the update is not tried on one pod first. Kubernetes before 1.37 may update only one pod, and wait for it.
 If the other pods need this update to start, delete them:
@@ -123,6 +123,8 @@ else
   # If kubectl refuses one object, it still applies the others. So the StatefulSet may have changed even after a failure.
   code=0
   apply "$@" || code=$?
+  # If the previous overlay had a `rollingUpdate` of its own, the apply has removed the partition with it.
+  set_partition $((replicas - 1))
   wait_for_last_pod
   set_partition 0
   is_held_back=false

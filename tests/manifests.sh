@@ -100,13 +100,13 @@ rules=$(zone_rules "$work/k8s/overlays/production")
 [ "$rules" = 'kassa:DoNotSchedule:3 nginx:DoNotSchedule:2' ] || fail "components/require-zones gives the rules: $rules"
 echo 'zones are preferred by default, and required with the component'
 
-# A kubectl whose cluster has $RUNNING pods and the strategy `OnDelete`, and that prints what it is to apply. manifests/updates.sh
-# checks rolling updates.
+# A kubectl whose cluster has $RUNNING pods, that finds the strategy `OnDelete` in any overlay, and that prints what it is to apply.
+# manifests/updates.sh checks rolling updates.
 cat >"$work/kubectl" <<'END'
 #!/bin/sh
 case $1 in
-  get) [ -z "${RUNNING?the cluster does not answer}" ] || echo "$RUNNING $RUNNING kassa OnDelete -" ;;
-  create) echo '- -' ;;
+  get) [ -z "${RUNNING?the cluster does not answer}" ] || echo "$RUNNING $RUNNING kassa" ;;
+  create) echo 'OnDelete -' ;;
   apply) kubectl kustomize "$3" ;;
 esac
 END

@@ -32,6 +32,9 @@ spec:
   replicas: 3
   # The first pod is ready only once it reaches others, so they start together. Updates still go one pod at a time.
   podManagementPolicy: Parallel
+  # The default, but stated: an apply that dropped the strategy would also drop the partition of k8s/apply.sh. An apply also brings
+  # it back after the steps for a lost zone.
+  updateStrategy: {type: RollingUpdate}
   minReadySeconds: 5
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:

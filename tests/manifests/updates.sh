@@ -74,10 +74,17 @@ finish_rollout() {
 
 start_control_plane
 
+set_overlay mistyped
+apply_impatiently 0
+expect 'mistyped mistyped mistyped' null
 set_overlay first
 apply_impatiently 0
+follow_advice
 expect 'first first first' 0
+echo 'a first installation that does not start can be corrected'
+
 set_ready True 0 1 2
+eventually true statefulset '.status.currentRevision == .status.updateRevision'
 ready_pods_are 3
 set_overlay broken
 generation=$(statefulset .metadata.generation)
@@ -165,7 +172,19 @@ expect 'untried untried untried' null
 echo "an overlay's own strategy stays in force"
 
 # As after the steps for a lost zone.
-set_overlay broken 'updateStrategy: {type: RollingUpdate}'
+set_overlay broken
 apply_impatiently 1
 expect 'untried untried broken' 2
 echo 'an overlay that brings rolling updates back is tried on one pod too'
+
+for strategy in '{type: RollingUpdate}' '{rollingUpdate: {partition: 0}}'; do
+  set_overlay untried "updateStrategy: $strategy"
+  apply 0
+  expect 'untried untried untried' 0
+  set_ready True 2
+  ready_pods_are 3
+  set_overlay broken
+  apply_impatiently 1
+  expect 'untried untried broken' 2
+done
+echo 'an overlay that no longer states a strategy is tried on one pod too'

@@ -3,8 +3,6 @@ kind: StatefulSet
 metadata:
   name: kassa
 spec:
-  # The default. The steps for a lost zone change it, and applying this brings it back.
-  updateStrategy: {type: RollingUpdate}
   template:
     spec:
       topologySpreadConstraints:

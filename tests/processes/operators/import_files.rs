@@ -282,8 +282,28 @@ fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
 
     let no_column = "Handle,Option1 Value,Variant Price\nhat,Blue,9\nhat,,\n";
     assert!(shown(no_column).contains("--ids-from-handles all"), "{}", shown(no_column));
-    assert_eq!(read_with("--partial --ids-from-handles missing", no_column), "hat:Blue|9|\n");
+    assert_eq!(read_with("--partial --ids-from-handles all", no_column), "hat:Blue|9|\n");
     assert!(read_with("--ids-from-handles all", "sku,price\nA,1\n").contains("needs items with a column"));
+}
+
+#[test]
+fn an_export_of_products_needs_its_column_of_skus_unless_a_flag_names_other_ids() {
+    for (file, column, other_column, made_id) in [
+        ("Handle,Variant Price\nhat,9\n", "Variant SKU", "Handle", "hat"),
+        ("ID,Regular price\nhat,9\n", "SKU", "ID", "id:hat"),
+    ] {
+        for mode in ["missing", "missing-or-repeated"] {
+            let flags = format!("--partial --ids-from-handles {mode}");
+            refuses(&flags, file, &format!("there is no column \"{column}\""));
+        }
+        assert_eq!(read_with("--partial --ids-from-handles all", file), format!("{made_id}|9|\n"));
+        assert_eq!(read_with(&format!("--partial --column sku={other_column}"), file), "hat|9|\n");
+    }
+    let flags = "--partial --ids-from-handles missing";
+    assert_eq!(read_with(flags, "Handle,Variant SKU,Variant Price\nhat,,9\n"), "hat|9|\n");
+    // Neither Shopify's inventory nor a plain table is an export of products.
+    assert_eq!(read_with(flags, "Handle,Location,Available\nhat,x,4\n"), "hat||4 at x\n");
+    assert_eq!(read_with(flags, "Handle,price\nhat,9\n"), "hat|9|\n");
 }
 
 #[test]

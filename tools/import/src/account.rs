@@ -43,6 +43,23 @@ pub struct Units {
     pub version: u64,
 }
 
+impl Units {
+    /// The units of open orders, which are still on the shelf.
+    pub const fn promised(self) -> u64 {
+        self.held.saturating_add(self.committed)
+    }
+
+    /// Such as "2 held and 3 committed units". `None` if no order is open.
+    pub fn describe_promised(self) -> Option<String> {
+        match (self.held, self.committed) {
+            (0, 0) => None,
+            (held, 0) => Some(counted(held, "held unit")),
+            (0, committed) => Some(counted(committed, "committed unit")),
+            (held, committed) => Some(format!("{held} held and {}", counted(committed, "committed unit"))),
+        }
+    }
+}
+
 impl Account {
     /// `None` if the account has no price or balance in this currency.
     pub fn amount_in(&self, currency: Option<Currency>) -> Option<&str> {
@@ -63,14 +80,33 @@ impl Account {
         std::iter::once((None, self.unnamed_units())).chain(named)
     }
 
-    /// The available units at all locations together.
-    pub fn available_anywhere(&self) -> u64 {
-        self.all_locations().map(|(_, units)| units.available).fold(0, u64::saturating_add)
+    pub fn is_for_sale(&self) -> bool {
+        self.for_sale != Some(false)
     }
 
-    /// The available units for a message, with their locations if the item has named ones.
-    pub fn describe_available(&self) -> String {
-        let available = counted(self.available_anywhere(), "available unit");
+    /// The units at all locations together, with the item's version.
+    pub fn total(&self) -> Units {
+        self.locations.values().fold(self.unnamed_units(), |total, units| Units {
+            on_hand: total.on_hand.saturating_add(units.on_hand),
+            available: total.available.saturating_add(units.available),
+            held: total.held.saturating_add(units.held),
+            committed: total.committed.saturating_add(units.committed),
+            version: total.version,
+        })
+    }
+
+    /// The item's units for a message: the available ones, and those of open orders if there are any.
+    pub fn describe_units(&self) -> String {
+        let available = self.describe_available();
+        match self.total().describe_promised() {
+            Some(promised) => format!("{available} plus {promised}"),
+            None => available,
+        }
+    }
+
+    /// The available units, with their locations if the item has named ones.
+    fn describe_available(&self) -> String {
+        let available = counted(self.total().available, "available unit");
         let stocked =
             self.all_locations().filter(|(_, units)| units.available > 0 && !self.locations.is_empty());
         let places = stocked.map(|(location, units)| match location {

@@ -203,7 +203,7 @@ async fn plan_and_apply(
         return Ok(refuse(&notes, &why));
     }
     say_all(notes);
-    say_all(unlisted.note_idle_units().filter(|_| summary.has_put_on_sale_without_units));
+    say_all(unlisted.note_idle_units());
     let mut applied = Ok(());
     if !args.dry_run {
         summary = Summary::default();

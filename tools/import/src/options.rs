@@ -13,7 +13,7 @@ pub struct Options {
     /// When the counts were true, such as "2026-03-01 18:00", or `file` for the time when the file was written. Later sales and shipments then stay. Only for a physical count, or for a system that sees every shipment, return and write-off
     #[arg(long, value_name = "TIME")]
     pub counted_at: Option<String>,
-    /// Take sku, price, stock, customer, balance, currency, location, name or for_sale from the column NAME; may be given several times. FIELD= ignores the field's column. With name=NAME, the file's names replace those in the shop
+    /// Take sku, price, stock, customer, balance, currency, location, name or for_sale from the column NAME; may be given several times. FIELD= ignores the field's column. With name=NAME, the file's names replace those in the shop. With name=, no name is compared, and new items get none
     #[arg(long = "column", value_name = "FIELD=NAME", value_parser = parse_column)]
     pub(crate) columns: Vec<(Field, String)>,
     /// The currency of all prices or balances, such as EUR; '' confirms the unnamed currency, and ignores a column of currencies [default: the unnamed currency]

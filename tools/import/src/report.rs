@@ -56,11 +56,14 @@ pub struct Message {
     pub text: Text,
     /// The detail is an item, and the line of this kind names each such item instead of only the first.
     pub names_each: bool,
+    /// A way on that is too long to repeat. It gets one line, after all messages of this severity.
+    pub advice: Option<String>,
 }
 
 impl Message {
     pub fn new(severity: Severity, row: u64, text: impl Into<Text>) -> Self {
-        Self { severity, row, column: None, detail: String::new(), text: text.into(), names_each: false }
+        let text = text.into();
+        Self { severity, row, column: None, detail: String::new(), text, names_each: false, advice: None }
     }
 
     /// Reports a count or a balance, with its id and any named location.
@@ -78,6 +81,7 @@ impl Message {
 #[derive(Debug, Default)]
 pub struct Report {
     kinds: BTreeMap<(Severity, Option<String>, Text), Occurrences>,
+    advice: BTreeSet<(Severity, String)>,
 }
 
 #[derive(Debug, Default)]
@@ -90,7 +94,8 @@ struct Occurrences {
 
 impl Extend<Message> for Report {
     fn extend<T: IntoIterator<Item = Message>>(&mut self, messages: T) {
-        for Message { severity, row, column, detail, text, names_each } in messages {
+        for Message { severity, row, column, detail, text, names_each, advice } in messages {
+            self.advice.extend(advice.map(|advice| (severity, advice)));
             let kind = self.kinds.entry((severity, column, text)).or_default();
             kind.rows.push(row);
             kind.names_each = names_each;
@@ -153,6 +158,8 @@ impl Report {
             let column = column.as_ref().map(|name| format!(", column {}", quote(name))).unwrap_or_default();
             lines.push(format!("{place}{column}: {detail}{text}"));
         }
+        let advice = self.advice.iter().filter(|(of, _)| *of == severity);
+        lines.extend(advice.map(|(_, advice)| advice.clone()));
         lines
     }
 }

@@ -13,8 +13,6 @@ pub struct Outcome {
     pub created: Option<String>,
     pub is_changed: bool,
     pub sale_change: Option<SaleChange>,
-    /// Whether the plan creates the item or puts it on sale, although it has no units.
-    pub goes_on_sale_without_units: bool,
     pub price_changes: Vec<PriceChange>,
     /// How many of its counts an earlier run under this `--id` had set.
     pub counted_before: u64,
@@ -55,7 +53,6 @@ pub struct Summary {
     first_created: Vec<String>,
     price_lines: Vec<String>,
     sale_changes: Vec<SaleChange>,
-    pub has_put_on_sale_without_units: bool,
     pub report: Report,
 }
 
@@ -73,7 +70,6 @@ impl Summary {
             Outcome { is_changed: true, .. } => self.changed += 1,
             Outcome { .. } => self.unchanged += 1,
         }
-        self.has_put_on_sale_without_units |= outcome.goes_on_sale_without_units;
         self.counted_before += outcome.counted_before;
         self.price_lines.extend(outcome.price_changes.iter().map(PriceChange::line));
         self.sale_changes.extend(outcome.sale_change);

@@ -394,8 +394,12 @@ fn on_names() {
         format!("Handle,Title,Status,Option1 Value,Variant SKU,Variant Price\nmug,{title},active,Red,MUG,7\n")
     };
     shop.accepts("nightly", &file("Mug"));
-    shop.notes("nightly", &file("Cup"), "--column name=\"Title\" replaces all names");
+    shop.advises("nightly", file("Cup"), "For the same product, rename the item");
+    shop.accepts("nightly --column=name=", &file("Cup"));
+    assert_eq!(shop.get("items/MUG", "name"), "Mug - Red");
+    shop.reports("nightly", &file("Cup"), "give --column name=\"Title\" for one run only\n");
     shop.accepts("nightly --column=name=Title", &file("Cup"));
+    shop.accepts("nightly", &file("Cup"));
     assert_eq!(shop.get("items/MUG", "name"), "Cup - Red");
 }
 

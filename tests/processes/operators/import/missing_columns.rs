@@ -70,3 +70,16 @@ fn the_column_stock_shows_who_has_marked_a_product_as_out_of_stock() {
     shop.accepts(JOB, &with_stock("0"));
     shop.reports(JOB, &with_stock(""), "count it as 0");
 }
+
+#[test]
+fn an_export_without_skus_or_prices_is_refused_and_creates_no_twins() {
+    let shop = Shop::start();
+    let whole = "ID,SKU,Name,Published,Regular price\n10,TEA,Tea,1,8\n";
+    shop.accepts(JOB, whole);
+    shop.advises(JOB, "ID,Name,Published,Regular price\n10,Tea,1,8\n", r#"there is no column "SKU""#);
+    let without_price = "ID,SKU,Name,Published\n10,TEA,Tea,1\n";
+    shop.advises(JOB, without_price, r#"there is no column "Regular price""#);
+    shop.advises("nightly --currency=EUR", without_price, r#"have the column "Regular price""#);
+    shop.accepts(JOB, whole);
+    assert_eq!(shop.catalogue(), json!({"TEA": "EUR 8, 0 units"}));
+}

@@ -1,7 +1,9 @@
 //! The reports of the manual's nightly job, and what comes of their advice.
 
 use super::{Shop, sell};
+use kassa_testkit::{expect, project, read};
 use serde_json::json;
+use std::process::Command;
 
 const HEADER: &str = "Handle,Title,Status,Variant SKU,Variant Price\n";
 const LAMP: &str = "lamp,Lamp,active,LAMP-1,50\n";
@@ -14,6 +16,15 @@ impl Shop {
         shop.notes(JOB, &format!("{HEADER}{LAMP}{MUG}"), "created: \"LAMP-1\", \"MUG\"\n");
         shop.accepts("opening", "sku,location,stock\nLAMP-1,,2\nLAMP-1,berlin,8\n");
         shop
+    }
+
+    /// Runs the commands under "Move units to a new item".
+    fn move_units_as_in_manual(&self) {
+        let manual = read(&project("docs/shopify-woocommerce.md"));
+        let (_, section) = manual.split_once("### Move units to a new item").unwrap();
+        let (commands, _) = section.split_once("```sh").unwrap().1.split_once("```").unwrap();
+        let commands = commands.replace("localhost:7900", &format!("127.0.0.1:{}", self.port()));
+        expect(0, Command::new("sh").args(["-ec", &commands]));
     }
 }
 
@@ -32,21 +43,17 @@ fn the_item_of_a_changed_sku_is_reported_until_staff_have_moved_its_units() {
         kassa: row 2: "DL-27" is for sale, but has no units; enter its delivery in the office or with PUT /v1/items/{sku}/adjustments/{id}
         kassa: created: "DL-27"
         kassa: price of "MUG" in EUR: from 7 to 0
-        kassa: no row names "LAMP-1", which is on sale with 9 available units (1 without a location, 8 at "berlin")
-        kassa: an item that no row names stays on sale at its old price. If the export came in several files, join them under one header. If the product is gone or has a new id, take the item off sale in the office or with PUT /v1/items/{sku}. For a new id, also give the new item the old one's locations, and move the available units by two adjustments with "delta" at each location. --partial says that the file has only a part of what the shop sells, and turns this check off
+        kassa: no row names "LAMP-1", which is on sale with 9 available units (1 without a location, 8 at "berlin") plus 1 committed unit
+        kassa: an item that no row names stays on sale at its old price. If the export came in several files, join them under one header. If the product is gone or has a new id, take the item off sale in the office or with PUT /v1/items/{sku}. For a new id, also ship or cancel the old item's open orders first, since a count of the new item would include their units. Then give the new item the old one's locations, and move the available units by two adjustments with "delta" at each location. If the new item has units already, count it instead of adding to it. --partial says that the file has only a part of what the shop sells, and turns this check off
     "#]].assert_eq(&said);
     assert_eq!(shop.catalogue()["LAMP-1"], "EUR 50, 2 units, 8 at berlin");
 
     shop.put("items/LAMP-1", r#"{"for_sale": false}"#);
-    shop.put("items/DL-27", r#"{"locations": ["berlin"]}"#);
-    for (location, units) in [("", 1), ("berlin", 8)] {
-        for (sku, delta) in [("LAMP-1", -units), ("DL-27", units)] {
-            let body = json!({"delta": delta, "location": location, "reason": "new SKU"});
-            shop.put(&format!("items/{sku}/adjustments/move-{location}"), &body.to_string());
-        }
-    }
-    shop.accepts(JOB, &file);
     shop.put("customers/buyer/orders/paid/shipments/1", "{}");
+    // A repeat moves nothing twice.
+    shop.move_units_as_in_manual();
+    shop.move_units_as_in_manual();
+    assert!(!shop.accepts(JOB, &file).contains("LAMP-1"));
     let items = json!({
         "LAMP-1": "EUR 50, 0 units, 0 at berlin, off sale", "DL-27": "EUR 65, 1 units, 8 at berlin", "MUG": "EUR 0, 0 units",
     });
@@ -60,11 +67,7 @@ fn a_new_item_that_has_got_the_file_s_count_is_counted_and_gets_no_further_units
         |sku: &str| format!("Status,Variant SKU,Variant Price,Variant Inventory Qty\nactive,{sku},50,10\n");
     shop.accepts("opening", &file("OLD"));
     sell(shop.port(), "1", "OLD");
-    shop.advises(
-        "opening",
-        file("NEW"),
-        "If this file has given the new item units, count that item instead",
-    );
+    shop.advises("opening", file("NEW"), "If the new item has units already, count it instead");
     shop.put("items/OLD", r#"{"for_sale": false}"#);
     shop.put("items/OLD/adjustments/move", r#"{"delta": -9, "reason": "new SKU"}"#);
     shop.put("items/NEW/adjustments/move", r#"{"count": 9, "reason": "new SKU"}"#);
@@ -106,6 +109,11 @@ fn a_product_that_is_marked_as_out_of_stock_is_reported_until_it_is_counted_and_
     shop.put("items/CAKE/adjustments/large", r#"{"count": 9999, "reason": "not tracked"}"#);
     shop.commit("paid", "CAKE", 2);
     shop.advises(JOB, file, "9997 available units; count it as 0 plus its held and committed units");
+    shop.advises(
+        JOB,
+        file,
+        "Its open orders have 2 committed units: if you cannot ship them all, first cancel",
+    );
     shop.put("items/CAKE/adjustments/none", r#"{"count": 2, "reason": "out of stock"}"#);
     shop.accepts(JOB, file);
     assert_eq!(shop.json("items/CAKE")["available"], 0);
@@ -155,7 +163,10 @@ fn the_inventory_finds_the_variants_whose_options_are_linked_to_metafields() {
 fn a_label_that_could_mean_two_items_is_counted_once_its_row_has_the_item_s_id() {
     let shop = Shop::start();
     let flag = "opening --ids-from-handles=missing";
-    shop.accepts(flag, "Handle,Status,Option1 Value,Variant Price\ntee,active,orange,10\ntee,,orange-1,30\n");
+    shop.accepts(
+        flag,
+        "Handle,Status,Option1 Value,Variant SKU,Variant Price\ntee,active,orange,,10\ntee,,orange-1,,30\n",
+    );
     let inventory = |rust: &str, orange: &str| {
         format!("Handle,Option1 Value,SKU,COO,Shop\ntee,Rust,{rust},,2\ntee,Orange,{orange},,50\n")
     };

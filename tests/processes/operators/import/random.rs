@@ -3,7 +3,9 @@
 mod catalogue;
 mod export;
 mod nights;
+mod staff;
 mod trade;
+mod warehouse;
 
 use super::Shop;
 use jiff::SignedDuration;

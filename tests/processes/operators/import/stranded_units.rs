@@ -46,18 +46,16 @@ fn the_note_on_items_without_units_names_50_and_counts_the_rest_also_among_many_
 fn a_product_that_returns_with_a_new_sku_gets_the_units_of_its_old_item() {
     let shop = Shop::start();
     let file = |status: &str, sku: &str| format!("{SHOPIFY}board,Board,{status},,{sku},9,49\n");
-    let note = r#"off sale, and without a row: "OLD" with 9 available units. Only if an item without units is the same product as one of these, and that was not recalled"#;
+    let note = r#"without a row or now a parent: "OLD" with 9 available units. Only if such units belong to a product that now has another item, and were not recalled"#;
     shop.accepts(OPENING, &file("active", "OLD"));
     shop.accepts(JOB, &file("archived", "OLD"));
     let returned = file("active", "NEW");
     assert!(!shop.accepts(&format!("{JOB} --partial --dry-run"), &returned).contains("OLD"));
-    // A draft has nothing to sell yet, but its publication does.
-    assert!(!shop.accepts(&format!("{JOB} --dry-run"), &file("draft", "NEW")).contains("OLD"));
-    shop.notes(&format!("{JOB} --dry-run"), &returned, note);
-    shop.accepts(JOB, &file("draft", "NEW"));
-    shop.notes(JOB, &returned, note);
-    assert!(!shop.accepts(JOB, &returned).contains("OLD"));
+    for flags in [&format!("{JOB} --dry-run"), JOB, JOB] {
+        shop.notes(flags, &returned, note);
+    }
     shop.move_units("OLD", "NEW", 9);
+    assert!(!shop.accepts(JOB, &returned).contains("OLD"));
     assert_eq!(shop.catalogue(), json!({"OLD": "EUR 49, 0 units, off sale", "NEW": "EUR 49, 9 units"}));
 }
 
@@ -80,20 +78,45 @@ fn a_product_that_gets_variations_passes_its_units_on_to_one_of_them() {
 }
 
 #[test]
+fn units_that_come_back_to_a_parent_are_noted() {
+    let shop = Shop::start();
+    let header = "ID,Type,SKU,Published,Stock,Regular price,Parent";
+    shop.accepts(OPENING, &format!("{header}\n10,simple,MUG,1,3,15,\n"));
+    shop.commit("paid", "MUG", 3);
+    let file = format!("{header}\n10,variable,MUG,1,,,\n11,variation,GREY,1,3,15,MUG\n");
+    shop.advises(
+        JOB,
+        &file,
+        "0 available units plus 3 committed units, since its product has become a parent",
+    );
+    shop.notes(JOB, &file, "ship or cancel the old item's open orders first");
+    shop.put("customers/buyer/orders/paid/refunds/1", r#"{"unshipped": true, "reason": "cancelled"}"#);
+    shop.notes(JOB, &file, r#"now a parent: "MUG" with 3 available units. Only if"#);
+    shop.move_units("MUG", "GREY", 3);
+    assert!(!shop.accepts(JOB, &file).contains("MUG"));
+    assert_eq!(shop.catalogue(), json!({"MUG": "EUR 15, 0 units, off sale", "GREY": "EUR 15, 3 units"}));
+}
+
+fn shirts(small: &str, medium: &str) -> String {
+    format!("{SHOPIFY}tee,Tee,active,S,{small},8,25\ntee,,,M,{medium},15,26\n")
+}
+
+#[test]
 fn swapped_skus_are_reported_until_staff_have_renamed_both_items() {
     let shop = Shop::start();
-    let file = |small: &str, medium: &str| {
-        format!("{SHOPIFY}tee,Tee,active,S,{small},2,25\ntee,,,M,{medium},27,26\n")
-    };
-    shop.accepts(OPENING, &file("TEE-1", "TEE-2"));
-    let swapped = file("TEE-2", "TEE-1");
+    shop.accepts(OPENING, &shirts("TEE-1", "TEE-2"));
+    shop.commit("paid", "TEE-1", 3);
+    let swapped = shirts("TEE-2", "TEE-1");
     shop.import(JOB, &swapped, 1, "2 items: 0 new, 2 changed, 0 unchanged; 2 rows reported");
     let said = shop.import(JOB, &swapped, 1, "2 items: 0 new, 0 changed, 2 unchanged; 2 rows reported");
     expect_test::expect![[r#"
         kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", no stock, name from "Title", in EUR
-        kassa: 2 rows (2-3): "TEE-1" and "TEE-2" have each other's names in the file, so their SKUs may have been swapped; rename "TEE-1" to "Tee - M" and "TEE-2" to "Tee - S" in the office or with PUT /v1/items/{sku}, which ends this report. If the SKUs were swapped, also count both items in the office or with PUT /v1/items/{sku}/adjustments/{id}
+        kassa: row 2: "TEE-2" is named "Tee - M" in kassa, but "Tee - S" in the file, and has 15 available units
+        kassa: row 3: "TEE-1" is named "Tee - S" in kassa, but "Tee - M" in the file, and has 5 available units plus 3 committed units
+        kassa: an item with another name in the file has a new title, or its SKU now means another product. For the same product, rename the item in the office or with PUT /v1/items/{sku}. For another product, keep the item off sale until you have taken these steps. First ship or cancel its open orders, since their packing slips would show the new name, and those of the new product's earlier item, since a count would include their units. Then rename the item, and count it in the office or with PUT /v1/items/{sku}/adjustments/{id}. --column name= turns this check off, and new items then get no name. To rename all items at once, give --column name="Title" for one run only
     "#]].assert_eq(&said);
-    for (sku, name, count) in [("TEE-1", "Tee - M", 27), ("TEE-2", "Tee - S", 2)] {
+    shop.put("customers/buyer/orders/paid/shipments/1", "{}");
+    for (sku, name, count) in [("TEE-1", "Tee - M", 15), ("TEE-2", "Tee - S", 5)] {
         shop.put(&format!("items/{sku}"), &json!({"name": name}).to_string());
         shop.put(
             &format!("items/{sku}/adjustments/swap"),
@@ -101,5 +124,28 @@ fn swapped_skus_are_reported_until_staff_have_renamed_both_items() {
         );
     }
     shop.accepts(JOB, &swapped);
-    assert_eq!(shop.catalogue(), json!({"TEE-1": "EUR 26, 27 units", "TEE-2": "EUR 25, 2 units"}));
+    assert_eq!(shop.catalogue(), json!({"TEE-1": "EUR 26, 15 units", "TEE-2": "EUR 25, 5 units"}));
+}
+
+#[test]
+fn the_run_that_renames_all_items_reports_a_swap() {
+    let shop = Shop::start();
+    shop.accepts(OPENING, &shirts("TEE-1", "TEE-2"));
+    shop.commit("paid", "TEE-1", 3);
+    let swapped = shirts("TEE-2", "TEE-1");
+    let flags = format!("{JOB} --column=name=Title");
+    let summary = "2 items: 0 new, 2 changed, 0 unchanged; 2 rows reported";
+    let foreseen =
+        shop.import(&format!("{flags} --dry-run"), &swapped, 1, &format!("{summary}; nothing was imported"));
+    let said = shop.import(&flags, &swapped, 1, summary);
+    assert_eq!(foreseen, said);
+    expect_test::expect![[r#"
+        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", no stock, name from "Title", in EUR
+        kassa: price of "TEE-2" in EUR: from 26 to 25
+        kassa: price of "TEE-1" in EUR: from 25 to 26
+        kassa: row 2: "TEE-2" is renamed from "Tee - M" to "Tee - S", and has 15 available units
+        kassa: row 3: "TEE-1" is renamed from "Tee - S" to "Tee - M", and has 5 available units plus 3 committed units
+        kassa: no later run reports a renamed item. If its SKU now means another product, keep the item off sale until you have taken these steps. First ship or cancel its open orders, which are for the old product although their packing slips show the new name, and those of the new product's earlier item, since a count would include their units. Then count the item in the office or with PUT /v1/items/{sku}/adjustments/{id}
+    "#]].assert_eq(&said);
+    shop.accepts(JOB, &swapped);
 }

@@ -107,6 +107,7 @@ impl Job {
         if self.sends_settings() {
             self.outcome.sale_change = self.outcome.sale_change.take().or(self.change.sale_change());
             self.outcome.price_changes.extend(self.change.price_changes());
+            self.outcome.messages.extend(self.change.writes.settings_report.take());
             self.outcome.is_changed = true;
             self.change.writes.settings = None;
         }

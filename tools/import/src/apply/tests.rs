@@ -115,6 +115,17 @@ fn a_difference_carries_a_version_until_it_is_given_up_and_each_try_reads_only_t
 }
 
 #[test]
+fn a_renaming_is_reported_although_the_next_plan_finds_the_new_name() {
+    let past = "item A, named Mug, adjust 5 at a, adjust 5 at b, COUNT";
+    let file = "Title,Variant SKU,Variant Price,Location,Variant Inventory Qty\nCup,A,5,a,4\nCup,A,5,b,4\n";
+    Import::start(past, "--partial --column=name=Title", file, "name Cup, add -1 at a if v2").check(&[
+        ("named Cup, own -1 at a", "ok", "add -1 at b if v2"),
+        ("sell 1 at b", "version_mismatch", "add -1 at b if v3"),
+        ("own -1 at b", "ok", r#"end + reported: is renamed from "Mug" to "Cup""#),
+    ]);
+}
+
+#[test]
 fn a_later_try_remembers_what_an_earlier_one_has_read() {
     Import::start("item A, adjust 10, COUNT, sell 6", "", "sku,stock\nA,1\n", "add -4 if v3").check(&[
         ("", "out_of_stock", "add -2 if v3"),

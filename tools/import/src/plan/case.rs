@@ -172,6 +172,11 @@ impl Case<'_> {
         self.facts.statement(self.id, location, Reach::OtherChange { own_count })
     }
 
+    /// Like [`Self::was_never_on_sale`], but spares the lookup for an item that is for sale now.
+    pub fn is_draft(&self, sku: &str, is_for_sale: bool) -> Decided<bool> {
+        Ok(!is_for_sale && self.was_never_on_sale(sku)?)
+    }
+
     /// Whether the item with this SKU was created off sale, and has stayed so.
     pub fn was_never_on_sale(&self, sku: &str) -> Decided<bool> {
         Ok(self.facts.statement(sku, None, Reach::OnSale)?.was_never_on_sale())

@@ -1,12 +1,11 @@
 //! The ids and locations of the cluster that a file may mean by another name.
 //!
-//! The cluster cannot search for a similar id, so all accounts are listed, once a file has an id or a location that is new, or
-//! gives a product another name.
+//! The cluster cannot search for a similar id, so all accounts are listed, once a file has an id or a location that is new.
 
 use crate::account::Account;
 use crate::read::Table;
 use crate::report::FileError;
-use crate::spelling::{fold, lowercase, one_line};
+use crate::spelling::{fold, lowercase};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -19,9 +18,6 @@ pub struct Catalog {
     similar_ids: HashMap<u64, Vec<String>>,
     /// The items whose ids are no row's id, but may be what a product of Shopify or WooCommerce had in an earlier import.
     pub former_items: HashMap<String, FormerItem>,
-    /// The items to which an export of products gives another name, by the hashes of their name in kassa and in the file. Of
-    /// several such items, the one with the lowest id is kept.
-    renamed_items: HashMap<(u64, u64), String>,
     /// The locations of the cluster and of the file, by their folded names.
     location_spellings: BTreeMap<String, BTreeSet<String>>,
     /// The locations that some item has.
@@ -59,11 +55,6 @@ impl Catalog {
         self.similar_ids.get(&hash(&fold(id))).map_or(&[], Vec::as_slice)
     }
 
-    /// An item that has the first name in kassa, and the second in the file.
-    pub fn renamed_item(&self, in_kassa: &str, in_file: &str) -> Option<&String> {
-        self.renamed_items.get(&(hash_name(in_kassa), hash_name(in_file)))
-    }
-
     /// Whether the file has the id in another spelling too.
     pub fn has_twin_in_file(&self, id: &str) -> bool {
         !self.file_twins.is_empty() && self.file_twins.contains(&hash(&fold(id)))
@@ -83,8 +74,6 @@ pub struct CatalogBuilder<'a> {
     catalog: Catalog,
     /// Sorted.
     file_ids: Vec<Spellings>,
-    /// For the hash of each id in an export of products: the hash of its name.
-    file_names: HashMap<u64, u64>,
     /// The hashes of the ids that the file's products may have had before.
     other_ids: HashSet<u64>,
     /// The hash of an id, and a named location at which the file gives that item units, or counts it under `--location`. Sorted.
@@ -104,7 +93,6 @@ struct Spellings {
 impl<'a> CatalogBuilder<'a> {
     pub fn new(table: &'a Table<'a>) -> Result<Self, FileError> {
         let mut file_ids = Vec::new();
-        let mut file_names = HashMap::new();
         let mut other_ids = HashSet::new();
         let mut stocked_in_file = Vec::new();
         let has_location_flag = table.options().named_location().is_some();
@@ -119,34 +107,22 @@ impl<'a> CatalogBuilder<'a> {
                     stocked_in_file.push((id.exact, location.as_str()));
                 }
             }
-            let name =
-                rows.iter().find_map(|row| row.name.as_ref()).filter(|_| table.header().is_of_products());
-            file_names.extend(name.map(|name| (id.exact, hash_name(&name.value))));
             file_ids.push(id);
         }
         file_ids.sort_unstable();
         stocked_in_file.sort_unstable();
         let catalog = Catalog::default();
-        Ok(Self {
-            table,
-            catalog,
-            file_ids,
-            file_names,
-            other_ids,
-            stocked_in_file,
-            lowercase_ids: Vec::new(),
-        })
+        Ok(Self { table, catalog, file_ids, other_ids, stocked_in_file, lowercase_ids: Vec::new() })
     }
 
     pub fn add(&mut self, account: Account) {
         let id = Spellings::of(&account.id);
-        let is_for_sale = account.for_sale != Some(false);
+        let is_for_sale = account.is_for_sale();
         self.lowercase_ids.extend(is_for_sale.then_some(id.lowercase));
         let alike = with_key(&self.file_ids, id.folded, |it| it.folded);
         if alike.binary_search(&id).is_ok() {
             self.catalog.has_any_account = true;
             self.look_for_renaming(&account, id.exact);
-            self.look_for_other_name(&account, id.exact);
         } else {
             if !alike.is_empty() {
                 self.catalog.similar_ids.entry(id.folded).or_default().push(account.id.clone());
@@ -154,27 +130,12 @@ impl<'a> CatalogBuilder<'a> {
             let is_respelt_product = !alike.is_empty() && self.table.header().is_of_shop();
             let may_be_former = is_respelt_product || self.other_ids.contains(&id.exact);
             if may_be_former && !self.table.has_wrong_row(&account.id) {
-                let former = FormerItem {
-                    name: account.name.clone(),
-                    is_for_sale,
-                    on_hand: account.all_locations().map(|(_, units)| units.on_hand).sum(),
-                };
+                let former =
+                    FormerItem { name: account.name.clone(), is_for_sale, on_hand: account.total().on_hand };
                 self.catalog.former_items.insert(account.id, former);
             }
         }
         self.catalog.locations.extend(account.locations.into_keys());
-    }
-
-    fn look_for_other_name(&mut self, item: &Account, id_hash: u64) {
-        let Some((&in_file, name)) = self.file_names.get(&id_hash).zip(item.name.as_ref()) else { return };
-        let in_kassa = hash_name(name);
-        if in_kassa != in_file {
-            let kept =
-                self.catalog.renamed_items.entry((in_kassa, in_file)).or_insert_with(|| item.id.clone());
-            if item.id < *kept {
-                kept.clone_from(&item.id);
-            }
-        }
     }
 
     fn look_for_renaming(&mut self, item: &Account, id_hash: u64) {
@@ -218,8 +179,4 @@ fn with_key<T>(sorted: &[T], key: u64, key_of: impl Fn(&T) -> u64) -> &[T] {
 
 fn hash(text: &str) -> u64 {
     xxh3_64(text.as_bytes())
-}
-
-fn hash_name(name: &str) -> u64 {
-    hash(&one_line(name))
 }

@@ -28,6 +28,8 @@ pub struct Writes {
     pub has_rows: bool,
     /// `None` if the account exists, and keeps its settings.
     pub settings: Option<Settings>,
+    /// What to report once the settings are written. No later plan finds its cause.
+    pub settings_report: Option<Message>,
     /// The item must have this version until its settings are written, or else at the first write.
     pub if_version: Option<u64>,
     /// A write takes only one adjustment, so they are sent in this order.
@@ -40,8 +42,6 @@ pub struct Writes {
     pub replaced: Vec<(u64, Field, Value)>,
     /// Whether a value of an export is unedited, and differs from the shop's.
     pub has_outdated_values: bool,
-    /// Whether the item is created or put on sale, although it has no units.
-    pub goes_on_sale_without_units: bool,
     pub messages: Vec<Message>,
 }
 
@@ -184,10 +184,9 @@ impl Change {
             created,
             is_changed,
             sale_change,
-            goes_on_sale_without_units: writes.goes_on_sale_without_units,
             price_changes,
             counted_before: writes.counted_before.len() as u64,
-            messages: writes.messages.into_iter().chain(reports).collect(),
+            messages: writes.messages.into_iter().chain(writes.settings_report).chain(reports).collect(),
         }
     }
 }

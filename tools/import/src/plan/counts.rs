@@ -14,7 +14,7 @@ use super::Case;
 use super::change::{OtherCounts, Step, Writes};
 use super::facts::Decided;
 use crate::account::Units;
-use crate::advice::{CANCEL_MISSING_UNITS, COUNTED_AT_CONDITION};
+use crate::advice::{CANCEL_MISSING_UNITS, COUNTED_AT_CONDITION, count_open_orders};
 use crate::options::Field;
 use crate::read::Format;
 use crate::report::{Severity, counted};
@@ -122,7 +122,7 @@ impl Case<'_> {
     fn plan_recount(&self, row: &Row, count: u64, units: Units, writes: &mut Writes) -> Decided<()> {
         let obstacle = match self.earlier_run(row, count)? {
             Earlier::Nothing => self.obstacle(row, count, units),
-            Earlier::OtherCount => Some(other_count()),
+            Earlier::OtherCount => Some(other_count(units)),
             Earlier::SameCount => {
                 writes.counted_before.push(self.id_of_count(row));
                 return Ok(());
@@ -143,7 +143,7 @@ impl Case<'_> {
 
     /// Why a count cannot be set.
     fn obstacle(&self, row: &Row, count: u64, units: Units) -> Option<String> {
-        let promised = units.held + units.committed;
+        let promised = units.promised();
         if self.needs_version(row) && row.version != Some(units.version) {
             let cause = if row.version.is_some() { "has changed since" } else { "has no version in" };
             Some(format!(
@@ -210,10 +210,11 @@ impl Earlier {
 }
 
 /// The report of a count that differs from the one that this `--id` has set.
-pub fn other_count() -> String {
+pub fn other_count(units: Units) -> String {
     format!(
         "has had another count under this --id, which stays; to count it again, import only this row under a new --id, and \
-         give --counted-at with the time of the new count. {COUNTED_AT_CONDITION}"
+         give --counted-at with the time of the new count{}. {COUNTED_AT_CONDITION}",
+        count_open_orders(units)
     )
 }
 

@@ -11,11 +11,11 @@
 //! | `case` | decides about one account, with the modules below |
 //! | `similar` | refuses an id or a location that exists under another name |
 //! | `scopes` | refuses a currency or a location that would double something |
-//! | `settings`, `balances` | turn prices, names, `for_sale` and balances into a `change` |
+//! | `settings`, `names`, `balances` | turn prices, names, `for_sale` and balances into a `change` |
 //! | `counts` | does so for counts, with `opening_counts` and `past_counts` |
 //! | `no_status` | creates an item off sale if the file does not say whether its product is published |
 //! | `no_units` | notes a product that is for sale, but has nothing to sell |
-//! | `new_parents`, `swapped_names` | report units that may belong to another item |
+//! | `new_parents` | reports units that may belong to a variation |
 //! | `out_of_stock`, `unlisted` | report an item that kassa sells, while the file calls it out of stock, or lacks it |
 
 mod balances;
@@ -24,6 +24,7 @@ mod catalog;
 mod change;
 mod counts;
 mod facts;
+mod names;
 mod new_parents;
 mod no_status;
 mod no_units;
@@ -36,7 +37,6 @@ mod scopes;
 mod settings;
 mod similar;
 mod statement;
-mod swapped_names;
 #[cfg(test)]
 pub mod tests;
 mod unlisted;
@@ -124,7 +124,7 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// The items that a whole catalogue lacks.
+    /// The items that a whole catalogue lacks, or names only as parents.
     pub async fn unlisted_items(&self) -> anyhow::Result<Unlisted> {
         let table = self.run.table;
         let mut unlisted = Unlisted::default();

@@ -3,7 +3,7 @@
 
 use super::Case;
 use super::change::Writes;
-use crate::advice::BY_ADJUSTMENT;
+use crate::advice::{BY_ADJUSTMENT, count_open_orders};
 use crate::options::Field;
 use crate::read::Format;
 use crate::report::{Message, Severity};
@@ -22,7 +22,7 @@ impl Case<'_> {
         let goes_on_sale = self.account.is_none() || new_for_sale == Some(true);
         let lacks_units = if is_marked_in_stock {
             // Such an item may have been counted down to its promised units while it was marked as out of stock.
-            self.account.is_none_or(|item| item.available_anywhere() == 0) && !counts_units(rows)
+            self.account.is_none_or(|item| item.total().available == 0) && !counts_units(rows)
         } else {
             // A nightly run without counts would otherwise name each item that is sold out.
             (goes_on_sale || self.run.table.has_counts()) && !self.may_have_units(rows)
@@ -35,16 +35,17 @@ impl Case<'_> {
             && rows.iter().all(|row| row.counted_location().is_none());
         // An order that names a location gets no units from the unnamed one.
         let first_step = if lacks_locations { ADD_LOCATIONS } else { "" };
+        let open_orders = self.account.map(|item| count_open_orders(item.total())).unwrap_or_default();
         let text = if is_marked_in_stock {
             format!(
-                "is marked as in stock in the file, but has no units; {first_step}count its units {BY_ADJUSTMENT}. Give it \
-                 a large count only if its supply is unlimited"
+                "is marked as in stock in the file, but has no units; {first_step}count its units {BY_ADJUSTMENT}\
+                 {open_orders}. Give it a large count only if its supply is unlimited"
             )
         } else if has_status(StockStatus::Untracked) {
             format!(
                 "is for sale, but has no units, and the file says that its stock is not tracked; {first_step}give it a \
-                 large count {BY_ADJUSTMENT}. An order's line with \"stock\": false needs no units, but sells it even \
-                 after a recall"
+                 large count {BY_ADJUSTMENT}{open_orders}. An order's line with \"stock\": false needs no units, but \
+                 sells it even after a recall"
             )
         } else {
             let exception = if self.has_separate_inventory() { INVENTORY_FIRST } else { "" };
@@ -52,7 +53,6 @@ impl Case<'_> {
                 "is for sale, but has no units; {first_step}enter its delivery {BY_ADJUSTMENT}{exception}"
             )
         };
-        writes.goes_on_sale_without_units = goes_on_sale;
         writes.messages.push(Message { names_each: true, ..rows[0].message(Severity::Note, text) });
     }
 

@@ -27,7 +27,8 @@ impl Case<'_> {
                 writes.leave_out(row.report_count(text), OtherCounts::MustNotGain);
             }
             Earlier::OtherCount => {
-                writes.leave_out(row.report_count(other_count()), OtherCounts::MustNotGain)
+                let text = other_count(self.units(row).unwrap_or_default());
+                writes.leave_out(row.report_count(text), OtherCounts::MustNotGain);
             }
             Earlier::Nothing => self.plan_unless_stocked(item, row, count, writes)?,
         }

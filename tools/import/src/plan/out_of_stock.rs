@@ -5,7 +5,7 @@
 
 use super::Case;
 use super::change::Writes;
-use crate::advice::BY_ADJUSTMENT;
+use crate::advice::{BY_ADJUSTMENT, CANCEL_MISSING_UNITS, open_orders};
 use crate::report::{Message, Severity, counted, quote};
 use crate::row::{Row, StockStatus};
 
@@ -19,14 +19,16 @@ impl Case<'_> {
         let row = rows.iter().find(|row| marks.contains(&row.stock_status))?;
         let item = self.account.filter(|_| self.will_be_on_sale(writes))?;
         let gain: i128 = writes.steps.iter().map(|step| step.gain).sum();
-        let available =
-            u64::try_from(i128::from(item.available_anywhere()) + gain).ok().filter(|it| *it > 0)?;
+        let available = u64::try_from(i128::from(item.total().available) + gain).ok().filter(|it| *it > 0)?;
         // The cluster refuses a count below these units.
-        let has_promised_units = item.all_locations().any(|(_, units)| units.held + units.committed > 0);
-        let promised = if has_promised_units { " plus its held and committed units" } else { "" };
+        let promised = if item.total().promised() > 0 { " plus its held and committed units" } else { "" };
         let advice = if row.stock_status == StockStatus::MarkedOutOfStock {
             format!(
-                "count it as 0{promised} {BY_ADJUSTMENT}, or else unpublish the product, or mark it as in stock"
+                "count it as 0{promised} {BY_ADJUSTMENT}, or else unpublish the product, or mark it as in stock{}",
+                open_orders(
+                    item.total(),
+                    &format!("if you cannot ship them all, first {CANCEL_MISSING_UNITS}")
+                )
             )
         } else {
             EXPORT_STOCK.to_owned()

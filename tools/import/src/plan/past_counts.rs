@@ -14,7 +14,7 @@ use super::counts::other_count;
 use super::facts::Decided;
 use super::period::Period;
 use crate::account::Units;
-use crate::advice::CANCEL_MISSING_UNITS;
+use crate::advice::{CANCEL_MISSING_UNITS, count_open_orders, open_orders};
 use crate::entry::EntryKind;
 use crate::report::{Message, Severity, counted, id_at};
 use crate::row::Row;
@@ -73,24 +73,27 @@ impl Case<'_> {
             let missing = -difference - progress.written_off;
             let can_take_more = units.available > 0 && !progress.has_other_adjustment;
             if is_other_count {
-                writes.leave_out(row.report_count(other_count()), other_counts);
+                writes.leave_out(row.report_count(other_count(units)), other_counts);
             } else if missing > 0 && can_take_more {
                 self.plan_step(row, progress.steps, -missing, units, writes);
             } else if missing > 0 {
                 // An interrupted run may not have reported its shortfall.
-                writes.leave_out(shortfall(row, missing), OtherCounts::MustNotGain);
+                writes.leave_out(shortfall(row, missing, units), OtherCounts::MustNotGain);
             }
         } else if let Some(older_count) = own_count {
             // A run under this `--id` has counted the location before the time that this run gives.
             writes.counted_before.push(id);
             if difference != 0 && older_count.balance != count {
-                writes.leave_out(row.report_count(other_count()), other_counts);
+                writes.leave_out(row.report_count(other_count(units)), other_counts);
             }
         } else if progress.has_other_adjustment {
             // The ledger does not tell a delivery, which would stay, from a newer count.
-            writes.leave_out(row.report_count(ADJUSTED), other_counts);
+            writes.leave_out(row.report_count(ADJUSTED.to_owned() + &count_open_orders(units)), other_counts);
         } else if would_lower && progress.written_off > 0 {
-            writes.leave_out(row.report_count(WRITTEN_OFF), other_counts);
+            writes.leave_out(
+                row.report_count(WRITTEN_OFF.to_owned() + &count_open_orders(units)),
+                other_counts,
+            );
         } else {
             self.plan_step(row, 0, difference, units, writes);
         }
@@ -117,7 +120,7 @@ impl Case<'_> {
     fn plan_step(&self, row: &Row, number: u32, difference: i128, units: Units, writes: &mut Writes) {
         let delta = difference.max(-i128::from(units.available));
         let step = Step::new(row, self.id_of_step(row, number), Amount::Delta(delta), delta);
-        let report = (delta != difference).then(|| shortfall(row, delta - difference));
+        let report = (delta != difference).then(|| shortfall(row, delta - difference, units));
         writes.must_not_gain |= report.is_some();
         writes.steps.push(Step { report, ..step.at_version(units.version) });
     }
@@ -132,12 +135,13 @@ impl Case<'_> {
 }
 
 /// The text names the item and the units, so that each shortfall gets a line of its own.
-fn shortfall(row: &Row, units: i128) -> Message {
+fn shortfall(row: &Row, missing: i128, units: Units) -> Message {
     let item = id_at(&row.id, row.location.as_deref());
-    let units = counted(units.try_into().unwrap_or(u64::MAX), "unit");
+    let missing = counted(missing.try_into().unwrap_or(u64::MAX), "unit");
     let text = format!(
-        "{item} has a shortfall of {units}: more was sold or promised than was counted, and all available units are taken; \
-         {CANCEL_MISSING_UNITS}. Then count again, under a new --id"
+        "{item} has a shortfall of {missing}: more was sold or promised than was counted, and all available units are taken; \
+         {CANCEL_MISSING_UNITS}. Then count again, under a new --id{}",
+        open_orders(units, "include those that are left in the count")
     );
     Message::new(Severity::Reported, row.number, text)
 }

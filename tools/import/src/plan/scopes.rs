@@ -3,6 +3,7 @@
 
 use super::case::{Case, omitted_locations};
 use super::facts::Decided;
+use crate::advice::open_orders;
 use crate::entry::WalletEntry;
 use crate::options::Field;
 use crate::read::Inventory;
@@ -107,7 +108,10 @@ impl Case<'_> {
         };
         let has_location_columns = matches!(self.header().inventory, Some(Inventory::Locations(_)));
         let has_one_location = self.run.table.locations.len() == 1;
-        let safe_way = if has_unnamed_units && !has_one_location {
+        let needs_transfer = has_unnamed_units && !has_one_location;
+        let unnamed = item.units_at(None).filter(|_| needs_transfer).unwrap_or_default();
+        let open_orders = open_orders(unnamed, "ship or cancel them first, since no transfer moves them");
+        let safe_way = if needs_transfer {
             "transfer them to their locations: add those with PUT /v1/items/{sku}, and then use Transfer in the office, \
              or an adjustment with \"from\": \"\""
         } else if has_location_columns {
@@ -118,8 +122,8 @@ impl Case<'_> {
             "keep one location's rows, and give --location ''"
         };
         let text = format!(
-            "{cause}, which this count would double; if they are the same units, {safe_way}. If they are further ones, \
-             give --in-addition"
+            "{cause}, which this count would double; if they are the same units, {safe_way}{open_orders}. If they are \
+             further ones, give --in-addition"
         );
         Ok(Some(row.message(Severity::Wrong, text)))
     }

@@ -8,9 +8,7 @@ use crate::currency::{self, TOO_MANY};
 use crate::options::{Field, ForSale};
 use crate::report::{Severity, quote};
 use crate::row::{Origin, Row, Wanted};
-use crate::spelling::one_line;
 use kassa_contract::currency::CURRENCIES_MAX;
-use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 
 const KEEP_OR_FILE: &str = ". With --for-sale keep, a product that is published again stays off sale with exit code 0. \
@@ -75,33 +73,6 @@ impl Case<'_> {
         }
     }
 
-    fn plan_name(&self, row: &Row, name: &Wanted<String>, writes: &mut Writes) -> Decided<()> {
-        let current = self.account.and_then(|item| item.name.as_deref());
-        let is_current =
-            |name: &String| current == Some(name) || one_line(name) == one_line(current.unwrap_or_default());
-        if is_current(&name.value) {
-            return Ok(());
-        }
-        let swap = self.report_swapped_name(row, name)?;
-        let is_swapped = swap.is_some();
-        writes.messages.extend(swap);
-        let fills_gap = current.is_none() && (name.origin == Origin::Offered || self.account.is_none());
-        if self.run.level < Level::CORRECTIONS {
-            writes.say(Severity::Note, row, "gets no name, which needs cluster level 4; run `kassa upgrade`");
-        } else if fills_gap || self.replaces(row, Field::Name, name, is_current, writes) {
-            writes.replace(row, Field::Name, current).name = Some(name.value.clone());
-        } else if let (Origin::Offered, Some(column), false) = (&name.origin, &self.header().name, is_swapped)
-        {
-            let text = format!(
-                "keeps its other name. --column name={} replaces all names with the file's, and makes a row with an \
-                 unusable name wrong",
-                quote(&column.name)
-            );
-            writes.say(Severity::Note, row, text);
-        }
-        Ok(())
-    }
-
     fn plan_for_sale(&self, row: &Row, wanted: &Wanted<bool>, writes: &mut Writes) -> Decided<()> {
         let current = self.account.is_none_or(|item| item.for_sale == Some(true));
         if wanted.value == current {
@@ -134,7 +105,7 @@ impl Case<'_> {
 
     /// Whether the wanted value replaces the shop's, which `is_current` recognizes. An export's edit does so only while the shop
     /// has the exported value.
-    fn replaces<T>(
+    pub(super) fn replaces<T>(
         &self,
         row: &Row,
         field: Field,

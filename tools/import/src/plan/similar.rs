@@ -19,7 +19,8 @@ impl Case<'_> {
         let catalog = self.catalog()?;
         let mut drafts = BTreeMap::new();
         for (other, former) in former_items(catalog, rows) {
-            if !self.is_draft(&other.id, former)? {
+            // A draft blocks no new id, since nothing can be sold twice.
+            if !self.is_draft(&other.id, former.is_for_sale)? {
                 let detail = format!("does not exist, but may have been imported as {};", quote(&other.id));
                 let text =
                     format!("{}. --allow-similar-ids creates a second item beside the old one", other.advice);
@@ -30,7 +31,7 @@ impl Case<'_> {
         let mut spellings = Vec::new();
         for id in catalog.other_spellings(self.id) {
             match catalog.former_items.get(id) {
-                Some(former) if self.is_draft(id, former)? => _ = drafts.insert(id, former),
+                Some(former) if self.is_draft(id, former.is_for_sale)? => _ = drafts.insert(id, former),
                 _ => spellings.push(id),
             }
         }
@@ -42,12 +43,7 @@ impl Case<'_> {
         Ok(messages)
     }
 
-    /// An item that was never on sale blocks no new id, since nothing can be sold twice.
-    fn is_draft(&self, id: &str, item: &FormerItem) -> Decided<bool> {
-        Ok(!item.is_for_sale && self.was_never_on_sale(id)?)
-    }
-
-    /// The text names both items, so that each gets a line of its own.
+    /// The text names both items, so that each gets a line of its own. A draft has no orders.
     fn report_units_of_draft(&self, row: &Row, draft_id: &str, draft: &FormerItem) -> Message {
         let [new, old] = [self.id, draft_id].map(quote);
         let text = format!(

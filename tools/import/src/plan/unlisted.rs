@@ -1,12 +1,14 @@
-//! The items that an export of all products does not name.
+//! The items that an export of all products does not name, or names only as a parent.
 //!
-//! Such an item that is on sale gets no further price, and stays on sale when its product is archived. The file does not say why the item is
-//! missing: the product may be gone, may have a new id, or may be in another file. So the item is reported, and stays as it is.
+//! An item that is on sale without a row gets no further price, and stays on sale when its product is archived. The file does not
+//! say why the item is missing: the product may be gone, may have a new id, or may be in another file. So the item is reported,
+//! and stays as it is.
 //!
-//! An item that is off sale matters only if it has units, which may belong to a product that has returned with a new id.
+//! An item that is off sale matters only if it has units, which may belong to a product with a new id, or to a variation. A
+//! cancellation, a released hold or a return brings units back to such an item on any day, so each run notes them.
 
 use crate::account::Account;
-use crate::advice::{BY_HAND, MOVE_UNITS};
+use crate::advice::{BY_HAND, move_units};
 use crate::read::Table;
 use crate::report::{ITEMS_NAMED_MAX, list_first, quote, rows_in_short};
 use std::collections::BTreeSet;
@@ -15,36 +17,39 @@ use std::collections::BTreeSet;
 pub struct Unlisted {
     /// A line for each item that is on sale. The cluster lists its items in no order, so the lines are sorted.
     lines: BTreeSet<String>,
-    /// The first of the items that are off sale and have available units, each with these units.
+    has_open_orders_on_sale: bool,
+    /// The first of the items that are off sale and have units, each with these units.
     first_idle: BTreeSet<String>,
     idle: u64,
+    has_open_orders_off_sale: bool,
 }
 
 impl Unlisted {
     /// Takes each item of the cluster.
     pub fn check(&mut self, item: &Account, table: &Table) {
-        if !table.lacks(&item.id) {
-            return;
-        }
-        let (sku, units) = (quote(&item.id), item.describe_available());
-        if item.for_sale != Some(false) {
+        let is_lacking = table.lacks(&item.id);
+        let total = item.total();
+        if item.is_for_sale() && is_lacking {
+            let (sku, units) = (quote(&item.id), item.describe_units());
             self.lines.insert(format!("no row names {sku}, which is on sale with {units}"));
-        } else if item.available_anywhere() > 0 {
+            self.has_open_orders_on_sale |= total.promised() > 0;
+        } else if !item.is_for_sale() && total.on_hand > 0 && (is_lacking || table.is_parent(&item.id)) {
             self.idle += 1;
-            self.first_idle.insert(format!("{sku} with {units}"));
+            self.has_open_orders_off_sale |= total.promised() > 0;
+            self.first_idle.insert(format!("{} with {}", quote(&item.id), item.describe_units()));
             if self.first_idle.len() > ITEMS_NAMED_MAX {
                 self.first_idle.pop_last();
             }
         }
     }
 
-    /// Follows the note on items without units, whose units may be those of an item that is off sale.
     pub fn note_idle_units(&self) -> Option<String> {
         (self.idle > 0).then(|| {
             format!(
-                "off sale, and without a row: {}. Only if an item without units is the same product as one of these, and \
-                 that was not recalled, enter no delivery, but {MOVE_UNITS}",
-                list_first(self.first_idle.iter().cloned(), self.idle)
+                "off sale, and without a row or now a parent: {}. Only if such units belong to a product that now has \
+                 another item, and were not recalled, enter no delivery for them, but {}",
+                list_first(self.first_idle.iter().cloned(), self.idle),
+                move_units(self.has_open_orders_off_sale)
             )
         })
     }
@@ -62,17 +67,11 @@ impl Unlisted {
             let rows = rows_in_short(&table.rows_without_id);
             format!("no id can be read in {rows}, which may be meant for such an item; correct that first")
         });
-        // The file's count of the new item includes the old item's units.
-        let unless_counted = if table.has_counts() {
-            " If this file has given the new item units, count that item instead of adding to it."
-        } else {
-            ""
-        };
         let advice = format!(
             "an item that no row names stays on sale at its old price. If the export came in several files, join them under \
-             one header. If the product is gone or has a new id, take the item off sale {BY_HAND}. For a new id, also \
-             {MOVE_UNITS}.{unless_counted} --partial says that the file has only a part of what the shop sells, and turns \
-             this check off"
+             one header. If the product is gone or has a new id, take the item off sale {BY_HAND}. For a new id, also {}. \
+             --partial says that the file has only a part of what the shop sells, and turns this check off",
+            move_units(self.has_open_orders_on_sale)
         );
         unreadable.into_iter().chain([advice]).collect()
     }

@@ -20,6 +20,8 @@ pub struct Group {
     pub wrong_id: Option<u128>,
     /// The hash of the id that the records name, even if no row is left of them.
     pub named_id: Option<u128>,
+    /// Whether each of the records is that of a parent, which only groups other products.
+    pub is_parent: bool,
     /// The number of the record, if it may be meant for an item, but its id cannot be read.
     pub row_without_id: Option<u64>,
 }
@@ -47,6 +49,7 @@ impl<'a> Waiting<'a> {
         if group.rows.is_empty() {
             *group = record;
         } else {
+            group.is_parent &= record.is_parent;
             group.rows.extend(record.rows);
             group.messages.extend(record.messages);
         }

@@ -13,6 +13,9 @@ use kassa_client::csv;
 const NAMES_SHOWN_MAX: usize = 12;
 const NO_HANDLES: &str =
     r#"--ids-from-handles needs items with a column "Handle" or "URL handle", or WooCommerce's "ID""#;
+/// That column is what shows that a file is WooCommerce's.
+const NO_REGULAR_PRICE: &str = "there is no column \"Regular price\", which --ids-from-handles needs in an export of \
+                                WooCommerce; export it too, in English. In any other file, leave out that flag";
 const ONLY_COUNTS: &str =
     "Shopify's inventory has only counts, which --column stock= turns off; stop importing this file";
 
@@ -181,12 +184,17 @@ impl Chooser<'_> {
 
     fn id(&self, handle: Option<&Column>) -> Result<Column, String> {
         let (field, name) = self.candidate.layout.wanted(self.options).next().expect("a layout has an id");
+        let is_of_products = matches!(self.candidate.layout.format, Format::Shopify | Format::WooCommerce);
+        let lacks_only_price = self.find(&["ID"]).is_some() && self.find(&["Regular price"]).is_none();
         let by_handles = "export it too, or give --ids-from-handles all if no product has a SKU, or ";
         match (self.options.ids_from_handles, handle, self.column(field, name)?) {
+            (Some(_), None, _) if lacks_only_price => Err(NO_REGULAR_PRICE.into()),
             (Some(_), None, _) => Err(NO_HANDLES.into()),
-            (Some(HandleIds::All), Some(handle), _) | (Some(_), Some(handle), None) => Ok(handle.clone()),
+            (Some(HandleIds::All), Some(handle), _) => Ok(handle.clone()),
             (_, _, Some(id)) => Ok(id),
-            (None, Some(_), None) => Err(self.missing(field, name, by_handles)),
+            // In an export of products, each product with a SKU would get a second item.
+            (Some(_), Some(handle), None) if !is_of_products => Ok(handle.clone()),
+            (_, Some(_), None) => Err(self.missing(field, name, by_handles)),
             (None, None, None) => Err(self.missing(field, name, "")),
         }
     }
@@ -269,8 +277,9 @@ impl Chooser<'_> {
         // Named columns would not do for a translated export, whose drafts and sale prices would be overlooked.
         let for_customers =
             if field == Field::Sku { ", or --column customer=NAME for customers" } else { "" };
+        let with_price = if field == Field::Price { r#", and have the column "Regular price""# } else { "" };
         format!(
-            "{cause}. An export of WooCommerce must be in English; in any other file, {advice}{for_customers}"
+            "{cause}. An export of WooCommerce must be in English{with_price}; in any other file, {advice}{for_customers}"
         )
     }
 }

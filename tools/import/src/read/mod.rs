@@ -71,12 +71,19 @@ pub struct Table<'a> {
     pub has_slash: bool,
     /// The hashes of the ids that have a wrong row.
     wrong_ids: HashSet<u128>,
-    /// For a whole catalogue: the hashes of the ids that any row names, even a skipped or wrong one. Sorted.
-    named_ids: Option<Vec<u128>>,
+    /// `None` unless the file is a whole catalogue.
+    named_ids: Option<NamedIds>,
     /// The rows that may be meant for an item, but whose ids cannot be read.
     pub rows_without_id: Vec<u64>,
     /// What the labels in Shopify's inventory mean.
     links: Links,
+}
+
+/// The hashes of the ids that any row names, even a skipped or wrong one. Both lists are sorted.
+#[derive(Default)]
+struct NamedIds {
+    of_parents: Vec<u128>,
+    of_other_rows: Vec<u128>,
 }
 
 impl<'a> Table<'a> {
@@ -94,7 +101,7 @@ impl<'a> Table<'a> {
             HashSet::from_iter(survey.location_columns.iter().map(|(_, name)| name.clone()));
         let mut wrong_ids = HashSet::new();
         let is_whole_catalogue = survey.header.is_of_products() && !options.partial;
-        let mut named_ids = is_whole_catalogue.then(Vec::new);
+        let mut named_ids = is_whole_catalogue.then(NamedIds::default);
         let mut rows_without_id = Vec::new();
         let mut accounts = 0;
         let mut has_edits = false;
@@ -102,9 +109,12 @@ impl<'a> Table<'a> {
         for group in groups(&source, &survey) {
             let group = group?;
             named_locations.extend(group.rows.iter().filter_map(|row| row.location.clone()));
-            let Group { rows, messages, wrong_id, named_id, row_without_id } = group.settle(survey.ids());
+            let Group { rows, messages, wrong_id, named_id, is_parent, row_without_id } =
+                group.settle(survey.ids());
             wrong_ids.extend(wrong_id);
-            named_ids.iter_mut().for_each(|ids| ids.extend(named_id));
+            if let Some(ids) = &mut named_ids {
+                if is_parent { &mut ids.of_parents } else { &mut ids.of_other_rows }.extend(named_id);
+            }
             rows_without_id.extend(row_without_id);
             has_slash |=
                 rows.iter().flat_map(|row| row.location.iter().chain([&row.id])).any(|id| id.contains('/'));
@@ -115,7 +125,10 @@ impl<'a> Table<'a> {
                 *locations.entry(location.clone()).or_default() += 1;
             }
         }
-        named_ids.iter_mut().for_each(|ids| ids.sort_unstable());
+        if let Some(ids) = &mut named_ids {
+            ids.of_parents.sort_unstable();
+            ids.of_other_rows.sort_unstable();
+        }
         Ok(Self {
             source,
             survey,
@@ -182,7 +195,16 @@ impl<'a> Table<'a> {
 
     /// Whether the file is a whole catalogue, and no row names this id.
     pub(crate) fn lacks(&self, id: &str) -> bool {
-        self.named_ids.as_ref().is_some_and(|ids| ids.binary_search(&hash_id(id)).is_err())
+        self.named_ids
+            .as_ref()
+            .is_some_and(|ids| !has_id(&ids.of_other_rows, id) && !has_id(&ids.of_parents, id))
+    }
+
+    /// Whether the file is a whole catalogue, and only the row of a parent names this id.
+    pub(crate) fn is_parent(&self, id: &str) -> bool {
+        self.named_ids
+            .as_ref()
+            .is_some_and(|ids| has_id(&ids.of_parents, id) && !has_id(&ids.of_other_rows, id))
     }
 
     pub(crate) fn status_columns(&self) -> String {
@@ -254,6 +276,10 @@ impl<'a> Table<'a> {
         }
         lines
     }
+}
+
+fn has_id(sorted_hashes: &[u128], id: &str) -> bool {
+    sorted_hashes.binary_search(&hash_id(id)).is_ok()
 }
 
 /// The rows of each id, before they are compared with each other.

@@ -41,7 +41,13 @@ impl<'a> RowReader<'a> {
         let rows = self.read_rows(record, &mut messages);
         let rows = or_report(rows, &mut messages);
         let Some(first) = rows.first() else { return self.without_rows(record, messages) };
-        Group { named_id: Some(hash_id(&first.id)), rows, messages, ..Group::default() }
+        Group {
+            named_id: Some(hash_id(&first.id)),
+            is_parent: first.is_parent,
+            rows,
+            messages,
+            ..Group::default()
+        }
     }
 
     /// The group of a record that is skipped or wrong. It still names its item, unless it has only an image.
@@ -57,6 +63,7 @@ impl<'a> RowReader<'a> {
             messages,
             wrong_id: id.filter(|_| is_wrong),
             named_id: id.filter(|_| !self.has_only_image(record)),
+            is_parent: !is_wrong && self.is_parent(record),
             row_without_id: lacks_id.then_some(record.row),
         }
     }
@@ -86,6 +93,11 @@ impl<'a> RowReader<'a> {
         } else {
             own.or(of_product)
         }
+    }
+
+    /// Whether the record is a parent of WooCommerce, by its type or because a variation names it.
+    fn is_parent(&self, record: &Record) -> bool {
+        self.file.shop.is_parent(record) || self.file.products.has_variations(record)
     }
 
     /// Whether the record is a variation of WooCommerce.
@@ -151,8 +163,7 @@ impl<'a> RowReader<'a> {
         let Some(id) = self.file.ids().read(record).ok().filter(|_| !leaves_item_alone) else {
             return Vec::new();
         };
-        let is_parent = self.file.shop.is_parent(record) || self.file.products.has_variations(record);
-        let row = Row { is_parent, ..Row::unsold(record.row, id) };
+        let row = Row { is_parent: self.is_parent(record), ..Row::unsold(record.row, id) };
         vec![Row { other_ids: other_ids::read(self.file, record, &row), ..row }]
     }
 

@@ -1,6 +1,6 @@
 //! The export of a random shop's products, and what that file states.
 
-use super::catalogue::{Catalogue, Product, Sale, Variant};
+use super::catalogue::{Catalogue, Goods, Product, Sale, Variant};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use std::collections::BTreeMap;
@@ -24,6 +24,8 @@ pub struct Export {
 
 #[derive(Debug, Default)]
 pub struct Statement {
+    /// `None` for a parent.
+    pub goods: Option<Goods>,
     /// What the shop charges now, whether or not the file has the columns that show it. `None` for a parent.
     pub price: Option<u32>,
     /// `None` if the file does not say.
@@ -96,9 +98,10 @@ impl Export {
             let made_id = option.map_or(handle.to_owned(), |option| format!("{handle}:{option}"));
             let id = variant.sku.clone().filter(|_| self.has("Variant SKU")).unwrap_or(made_id);
             let statement = Statement {
+                goods: Some(variant.goods),
                 price: Some(variant.price),
                 is_published: status.filter(|_| self.has_statuses()),
-                name: (has_own_row && self.has("Title")).then(|| name(product, option)),
+                name: (has_own_row && self.has("Title")).then(|| product.name(option)),
                 ..Statement::default()
             };
             self.statements.insert(id, statement);
@@ -125,7 +128,7 @@ impl Export {
         for variant in product.variants.iter().filter(|_| is_parent || has_own_row) {
             let number = if is_parent { variant.number } else { product.number };
             let own_status = if is_parent { Some(variant.is_enabled) } else { status };
-            let name = name(product, variant.option);
+            let name = product.name(variant.option);
             self.add_row(&[
                 ("ID", &number.to_string()),
                 ("Type", if is_parent { "variation" } else { "simple" }),
@@ -150,6 +153,7 @@ impl Export {
             };
             let shows_count = variant.is_tracked && self.has("Stock");
             let statement = Statement {
+                goods: Some(variant.goods),
                 price: Some(if variant.sale == Some(Sale::Running) {
                     sale_price(variant)
                 } else {
@@ -164,10 +168,6 @@ impl Export {
             self.statements.insert(id, statement);
         }
     }
-}
-
-fn name(product: &Product, option: Option<&str>) -> String {
-    option.map_or(product.title.clone(), |option| format!("{} - {option}", product.title))
 }
 
 const fn sale_price(variant: &Variant) -> u32 {

@@ -1,42 +1,73 @@
 //! The manual's nightly job, while the catalogue changes at random. The job may act only on what its file states. Its exit code
 //! must be 1 whenever kassa sells something else than the file does, and it must name what the file offers and kassa cannot sell.
+//! Customers buy meanwhile. If staff follow the job's advice, no unit is sold twice, and no open order changes its product.
 
 use super::catalogue::Catalogue;
 use super::export::{Export, Platform};
+use super::staff::Staff;
+use super::warehouse::Warehouse;
 use crate::operators::import::Shop;
-use kassa_testkit::http::encode;
 use kassa_testkit::is_long_run;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
-use serde_json::json;
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 const NIGHTS: usize = 28;
 const JOB: &str = "nightly --currency=EUR --ids-from-handles=missing --column=stock= --sale-prices";
-const NO_UNITS: &str = "but has no units";
+pub const NO_UNITS: &str = "but has no units";
+pub const NO_ROW: &str = "no row names \"";
+pub const IDLE: &str = "off sale, and without a row or now a parent";
+pub const NEW_PARENT: &str = "has become a parent";
+pub const OTHER_NAME: &str = "\" is named \"";
 
 #[derive(Debug, PartialEq, Eq)]
-struct Item {
-    is_on_sale: bool,
-    price: String,
-    name: Option<String>,
-    available: u64,
+pub struct Item {
+    pub is_on_sale: bool,
+    pub price: String,
+    pub name: Option<String>,
+    pub on_hand: u64,
+    pub available: u64,
+    /// The held and committed units.
+    pub promised: u64,
     version: u64,
 }
 
+impl Item {
+    pub fn of(json: &Value) -> Self {
+        let number = |field: &str| json[field].as_u64().unwrap();
+        Self {
+            is_on_sale: json["for_sale"] == true,
+            price: json["prices"]["EUR"].as_str().unwrap().to_owned(),
+            name: json["name"].as_str().map(str::to_owned),
+            on_hand: number("on_hand"),
+            available: number("available"),
+            promised: number("held") + number("committed"),
+            version: number("version"),
+        }
+    }
+}
+
 /// One run of the job.
-struct Run<'a> {
-    export: &'a Export,
+pub struct Run<'a> {
+    pub export: &'a Export,
     before: BTreeMap<String, Item>,
-    after: BTreeMap<String, Item>,
+    pub after: BTreeMap<String, Item>,
     code: i32,
-    said: String,
+    pub said: String,
 }
 
 impl Run<'_> {
     /// Whether a line with these words names the item.
-    fn names(&self, sku: &str, words: &str) -> bool {
+    pub fn names(&self, sku: &str, words: &str) -> bool {
         self.said.lines().any(|line| line.contains(words) && line.contains(&format!("\"{sku}\"")))
+    }
+
+    /// Whether held or committed units follow the item in some line, before the next item of a list.
+    pub fn names_open_orders(&self, sku: &str) -> bool {
+        let rests = self.said.lines().filter_map(|line| Some(line.split_once(&format!("\"{sku}\""))?.1));
+        let mut about_item = rests.map(|rest| rest.split_once(", \"").map_or(rest, |(own, _)| own));
+        about_item.any(|text| text.contains("held unit") || text.contains("committed unit"))
     }
 
     /// These rules hold whatever the exit code is.
@@ -72,22 +103,30 @@ impl Run<'_> {
             };
             let change = format!("price of \"{sku}\" in EUR: from {} to {}\n", old.price, item.price);
             assert_eq!(self.said.contains(&change), old.price != item.price, "{change} in {context}");
-            if statement.is_parent && old.is_on_sale && !item.is_on_sale && item.available > 0 {
-                let is_reported = self.code == 1 && self.names(sku, "has become a parent");
+            if statement.is_parent && old.is_on_sale && !item.is_on_sale && item.on_hand > 0 {
+                let is_reported = self.code == 1 && self.names(sku, NEW_PARENT);
                 assert!(is_reported, "{sku} has become a parent, and its units are not named: {context}");
             }
         }
     }
 
-    /// A run that puts an item without units on sale names the units that may belong to it.
+    /// Each run that is not refused names the units that no row can put on sale.
     fn check_idle_units(&self, context: &str) {
-        let was_off_sale = |sku| self.before.get(sku).is_none_or(|old: &Item| !old.is_on_sale);
-        let needs_note =
-            self.after.iter().any(|(sku, item)| item.is_on_sale && item.available == 0 && was_off_sale(sku));
+        let is_refused = self.said.contains("nothing was imported");
+        for (sku, item) in &self.before {
+            let is_retired = self.export.statements.get(sku).is_none_or(|statement| statement.is_parent);
+            let is_idle = !item.is_on_sale && item.on_hand > 0 && is_retired;
+            assert_eq!(self.names(sku, IDLE), is_idle && !is_refused, "the units of {sku}: {context}");
+        }
+    }
+
+    /// An advice to rename, move or count names the units of the item's open orders.
+    fn check_open_orders(&self, context: &str) {
+        let messages = [OTHER_NAME, NO_ROW, IDLE, NEW_PARENT, "count it as 0"];
         for (sku, item) in &self.after {
-            let is_idle = !item.is_on_sale && item.available > 0 && !self.export.statements.contains_key(sku);
-            let is_named = self.names(sku, "off sale, and without a row");
-            assert_eq!(is_named, needs_note && is_idle, "the units of {sku}: {context}");
+            if messages.iter().any(|words| self.names(sku, words)) {
+                assert_eq!(self.names_open_orders(sku), item.promised > 0, "the orders of {sku}: {context}");
+            }
         }
     }
 
@@ -100,6 +139,8 @@ impl Run<'_> {
                 statements.get(sku).unwrap_or_else(|| panic!("{sku} is on sale without a row: {context}"));
             let has_price = statement.price.is_none_or(|price| price.to_string() == item.price);
             assert!(has_price, "{sku} is on sale for {}: {context}", item.price);
+            let has_name = statement.name.is_none() || statement.name == item.name;
+            assert!(has_name, "{sku} is on sale as {:?}: {context}", item.name);
             assert_ne!(
                 statement.is_published,
                 Some(false),
@@ -116,30 +157,15 @@ impl Run<'_> {
             let is_on_sale = self.after.get(sku).is_some_and(|item| item.is_on_sale);
             assert!(is_on_sale, "{sku} is published, but is not on sale: {context}");
         }
-        let names = |(sku, item): (&String, &Item)| item.name.clone().zip(statements.get(sku)?.name.clone());
-        let renamings = Vec::from_iter(self.after.iter().filter_map(names).filter(|(old, new)| old != new));
-        for (old, new) in &renamings {
-            let is_swapped = renamings.contains(&(new.clone(), old.clone()));
-            assert!(!is_swapped, "{old} and {new} have swapped their SKUs: {context}");
-        }
     }
 }
 
 impl Shop {
-    fn items(&self) -> BTreeMap<String, Item> {
+    pub(super) fn items(&self) -> BTreeMap<String, Item> {
         let page = self.json("items?limit=1000");
         assert_eq!(page["has_more"], false);
-        let items = page["data"].as_array().unwrap().iter().map(|json| {
-            let item = Item {
-                is_on_sale: json["for_sale"] == true,
-                price: json["prices"]["EUR"].as_str().unwrap().to_owned(),
-                name: json["name"].as_str().map(str::to_owned),
-                available: json["available"].as_u64().unwrap(),
-                version: json["version"].as_u64().unwrap(),
-            };
-            (json["sku"].as_str().unwrap().to_owned(), item)
-        });
-        items.collect()
+        let items = page["data"].as_array().unwrap().iter();
+        items.map(|json| (json["sku"].as_str().unwrap().to_owned(), Item::of(json))).collect()
     }
 
     /// Runs the job, and checks the rules.
@@ -151,62 +177,41 @@ impl Shop {
         let run = Run { export, before, after: self.items(), code, said };
         run.check_changes(&context);
         run.check_idle_units(&context);
+        run.check_open_orders(&context);
         if code == 0 {
             run.check_agreement(&context);
         }
         run
     }
+}
 
-    /// Staff do what the job has asked for, and look at nothing else. Some of the deliveries never come.
-    fn follow_messages(&self, run: &Run) {
-        for (sku, item) in &run.after {
-            let path = format!("items/{}", encode(sku));
-            let count = |count: u64| {
-                let body = json!({"count": count, "reason": "staff"});
-                self.put(&format!("{path}/adjustments/{}", item.version), &body.to_string());
-            };
-            for (words, for_sale) in [("no row names", false), ("if that is over, put", true)] {
-                if run.said.contains(&format!("{words} \"{sku}\"")) {
-                    self.put(&path, &json!({"for_sale": for_sale}).to_string());
-                }
-            }
-            if run.names(sku, "have each other's names") {
-                self.put(&path, &json!({"name": run.export.statements[sku].name}).to_string());
-            }
-            if run.names(sku, "count it as 0") {
-                count(0);
-            } else if run.names(sku, NO_UNITS) && !item.price.ends_with(['1', '2']) {
-                count(5);
-            }
-        }
+/// One night's job, and the next morning's work on its messages. Gives all that the import has said.
+fn pass_night(warehouse: &mut Warehouse, export: &Export, is_complete: bool) -> String {
+    let shop = warehouse.shop;
+    let mut run = shop.run_job(JOB, export);
+    let mut all = run.said.clone();
+    warehouse.check(&all);
+    // A file that lacks rows is no reason to take their items off sale.
+    if !is_complete {
+        return all;
     }
-
-    /// One night's job, and the next morning's work on its messages. Gives all that the import has said.
-    fn pass_night(&self, export: &Export, is_complete: bool) -> String {
-        let mut run = self.run_job(JOB, export);
-        let mut all = run.said.clone();
-        // A file that lacks rows is no reason to take their items off sale.
-        if !is_complete {
+    if run.said.contains("may have been imported as") {
+        // The product is to have its new id. The old item must be reported all the same.
+        run = shop.run_job(&format!("{JOB} --allow-similar-ids"), export);
+        all += &run.said;
+    }
+    // An item that staff put back on sale, or give units, may then be reported as out of stock.
+    for _ in 0..3 {
+        Staff { warehouse, run: &run }.follow_messages();
+        warehouse.check(&all);
+        if run.code == 0 {
             return all;
         }
-        if run.said.contains("may have been imported as") {
-            // The product is to have its new id. The old item must be reported all the same.
-            run = self.run_job(&format!("{JOB} --allow-similar-ids"), export);
-            all += &run.said;
-        }
-        // An item that staff put back on sale, or give units, may then be reported as out of stock.
-        for _ in 0..3 {
-            self.follow_messages(&run);
-            if run.code == 1 {
-                run = self.run_job(JOB, export);
-                all += &run.said;
-            } else {
-                return all;
-            }
-        }
-        assert_eq!(run.code, 0, "the advice does not end the reports:\n{}{all}", export.text);
-        all
+        run = shop.run_job(JOB, export);
+        all += &run.said;
     }
+    assert_eq!(run.code, 0, "the advice does not end the reports:\n{}{all}", export.text);
+    all
 }
 
 fn run_nights(platform: Platform, own_situations: &[&str]) {
@@ -216,21 +221,27 @@ fn run_nights(platform: Platform, own_situations: &[&str]) {
         let shop = Shop::start();
         let mut random = StdRng::seed_from_u64(seed);
         let mut catalogue = Catalogue::new(StdRng::from_rng(&mut random));
+        let mut warehouse = Warehouse::new(&shop, StdRng::from_rng(&mut random));
         for night in 0..NIGHTS {
             let is_complete = night % 3 != 2;
-            said +=
-                &shop.pass_night(&Export::of(&catalogue, platform, is_complete, &mut random), is_complete);
+            let export = Export::of(&catalogue, platform, is_complete, &mut random);
+            warehouse.learn_names(&catalogue);
+            said += &pass_night(&mut warehouse, &export, is_complete);
+            warehouse.trade();
             catalogue.change();
         }
     }
     let situations = [
-        "no row names",
+        NO_ROW,
         "may have been imported as",
         "stays off sale, since the file lacks its status",
         "is created off sale",
         "no longer published would stay on sale",
-        "off sale, and without a row",
-        "have each other's names",
+        IDLE,
+        OTHER_NAME,
+        "ship or cancel the old item's open orders",
+        "held unit",
+        "committed unit",
         "put on sale:",
         "taken off sale:",
         "price of",
@@ -253,7 +264,7 @@ fn kassa_sells_what_woocommerce_s_export_states_or_the_job_says_so() {
         "export the column \"Stock\"",
         "count it as 0",
         "is marked as in stock",
-        "has become a parent",
+        NEW_PARENT,
     ];
     run_nights(Platform::WooCommerce, &situations);
 }

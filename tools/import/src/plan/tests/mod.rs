@@ -3,6 +3,8 @@
 mod accounts;
 mod balances;
 mod counts;
+mod names;
+mod open_orders;
 mod prices;
 mod products;
 mod shop;
@@ -55,7 +57,8 @@ fn describe(Change { before, writes, .. }: &Change) -> Vec<String> {
     let mut parts = Vec::from_iter((!account.is_empty()).then(|| account.join(", ")));
     parts.extend(writes.steps.iter().map(|step| describe_adjustment(&step.adjustment)));
     parts.extend(writes.counted_before.iter().map(|_| "done".to_owned()));
-    let messages = writes.steps.iter().filter_map(|step| step.report.as_ref()).chain(&writes.messages);
+    let reports = writes.steps.iter().filter_map(|step| step.report.as_ref()).chain(&writes.settings_report);
+    let messages = reports.chain(&writes.messages);
     parts.extend(messages.map(describe_message));
     parts
 }

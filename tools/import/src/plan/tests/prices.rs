@@ -69,8 +69,6 @@ fn a_name_replaces_another_only_with_the_flag_which_the_note_spells_out() {
     let header = "sku,price,NAME";
     check("", header, &[("item A", "A,5,Mug", "name Mug"), ("item A, named Cup", "A,5,Mug", note)]);
     check("--column=name=NAME", header, &[("item A, named Cup", "A,5,Mug", "name Mug")]);
-    let of_shopify = r#"note: --column name="Title" replaces"#;
-    check("--partial", "Title,Variant SKU,Variant Price", &[("item A, named Cup", "Mug,A,5", of_shopify)]);
 }
 
 fn changes(events: &str, file: &str) -> Vec<String> {

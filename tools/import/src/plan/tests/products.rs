@@ -43,7 +43,17 @@ fn the_units_of_an_item_whose_product_becomes_a_parent_are_reported_once() {
     let parent = "1,variable,A,,1,1,,";
     let table = [
         ("item A, adjust 9", parent, reported),
-        ("item A, adjust 9, commit 9", parent, "off sale"),
+        (
+            "item A, adjust 9, commit 9",
+            parent,
+            "off sale + reported: 0 available units plus 9 committed units",
+        ),
+        (
+            "item A, adjust 9, hold 2",
+            parent,
+            "off sale + reported: ship or cancel the old item's open orders first",
+        ),
+        ("item A", parent, "off sale"),
         ("item A, adjust 9, recall", parent, ""),
         ("item A, adjust 9", "1,simple,A,,1,1,,", "off sale"),
     ];
@@ -54,27 +64,6 @@ fn the_units_of_an_item_whose_product_becomes_a_parent_are_reported_once() {
         ("item A, adjust 9", "1,A,1,,", "off sale"),
     ];
     check(NIGHTLY, "ID,SKU,Published,Regular price,Parent", &table);
-}
-
-#[test]
-fn two_items_that_get_each_other_s_names_are_reported() {
-    let header = "Handle,Title,Status,Variant SKU,Variant Price";
-    let shop = "item A, named Mug, item B, named Cup";
-    let swapped = "b,Cup,active,A,6 a,Mug,active,B,5";
-    let reported = r#"reported: "A" and "B" have each other's names in the file, so their SKUs may have been swapped; rename "A" to "Cup" and "B" to "Mug""#;
-    let kept = "note: keeps its other name";
-    let table = [
-        (shop, swapped, &*format!("price 6 + {reported} + {reported}")),
-        (shop, "a,Mug,active,A,5 b,Cup,active,B,5", ""),
-        (shop, "a,Cup,active,A,5 b,Cup,active,B,5", kept),
-        (shop, "a,Cup,active,A,5 b,Pot,active,B,5", &format!("{kept} + {kept}")),
-        ("item A, named Mug, item B, named Mug", "b,Mug,active,A,5 a,Mug,active,B,5", ""),
-    ];
-    check(NIGHTLY, header, &table);
-    let renamed = "reported: this import renames both. If the SKUs were swapped, also count both";
-    let expected = format!("price 6, name Cup + {renamed} + name Mug + {renamed}");
-    check(&format!("{NIGHTLY} --column=name=Title"), header, &[(shop, swapped, &expected)]);
-    check("", "sku,price,name", &[(shop, "A,5,Cup B,5,Mug", &format!("{kept} + {kept}"))]);
 }
 
 #[test]

@@ -10,7 +10,7 @@ const NO_A: &str = r#"reported: no row names "A""#;
 #[test]
 fn an_item_on_sale_that_no_row_names_is_reported_and_does_not_change() {
     let row = "b,active,,B,5";
-    let units = r#"reported: "A", which is on sale with 9 available units (2 without a location, 3 at "berlin", 4 at "leeds")"#;
+    let units = r#"reported: "A", which is on sale with 9 available units (2 without a location, 3 at "berlin", 4 at "leeds") plus 1 committed unit"#;
     let table = [
         ("item B, item A", row, NO_A),
         ("item B, item A, adjust 3, commit 1, adjust 3 at berlin, adjust 4 at leeds", row, units),
@@ -24,20 +24,37 @@ fn an_item_on_sale_that_no_row_names_is_reported_and_does_not_change() {
 }
 
 #[test]
-fn the_first_50_items_that_are_off_sale_with_available_units_and_no_row_are_named() {
+fn the_first_50_items_that_are_off_sale_with_units_and_no_row_are_named() {
     let note = |events: &str, flags: &str| {
         Shop::after(events).plan(flags, &format!("{SHOPIFY}\nb,draft,,B,5\n")).unlisted.note_idle_units()
     };
     let archived = "item A, adjust 9, recall";
     assert!(
-        note(archived, NIGHTLY).unwrap().contains(r#"without a row: "A" with 9 available units. Only if"#)
+        note(archived, NIGHTLY).unwrap().contains(r#"now a parent: "A" with 9 available units. Only if"#)
     );
+    assert!(!note(archived, NIGHTLY).unwrap().contains("open orders"));
+    let sold = note("item A, adjust 9, commit 9, recall", NIGHTLY).unwrap();
+    assert!(sold.contains("plus 9 committed units") && sold.contains("open orders first"), "{sold}");
     assert_eq!(note(archived, "--partial"), None);
-    for events in ["item A, adjust 9", "item A, adjust 9, commit 9, recall", "draft B, adjust 9"] {
+    for events in ["item A, adjust 9", "item A, recall", "draft B, adjust 9"] {
         assert_eq!(note(events, NIGHTLY), None, "{events}");
     }
     let many = String::from_iter((10..62).map(|number| format!("draft A{number}, adjust 1, ")));
     assert!(note(&many, NIGHTLY).unwrap().contains(r#""A59" with 1 available unit, and 2 more. Only if"#));
+}
+
+#[test]
+fn the_units_of_a_parent_are_noted_unless_a_variation_has_its_sku() {
+    let is_noted = |flags: &str, rows: &str| {
+        let plan =
+            Shop::after("item A, adjust 9, recall").plan(flags, &format!("{WOOCOMMERCE},Parent\n{rows}"));
+        plan.unlisted.note_idle_units().is_some()
+    };
+    for flags in [NIGHTLY, "--for-sale=all"] {
+        assert!(is_noted(flags, "1,variable,A,1,,\n2,variation,B,1,5,A\n"), "{flags}");
+        assert!(!is_noted(flags, "1,variable,A,1,,\n2,variation,A,1,5,A\n"), "{flags}");
+        assert!(!is_noted(flags, "1,simple,A,1,,\n"), "{flags}");
+    }
 }
 
 #[test]

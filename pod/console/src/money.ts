@@ -14,8 +14,8 @@ let hasFigures = false;
 
 /** One amount of the day in each currency that has any, such as "€54.90 + £3.90". */
 function inEachCurrency(today: Today, field: keyof Amounts) {
-  const named = (today.currencies ?? []).filter((sums) => sums[field] !== "0").map((sums) => money(sums[field] ?? "0", sums.currency));
-  const unnamed = today[field] ?? "0";
+  const named = today.currencies.filter((sums) => sums[field] !== "0").map((sums) => money(sums[field], sums.currency));
+  const unnamed = today[field];
   if (unnamed === "0") return named.join(" + ") || "0";
   // The sum of the voids never stops counting.
   const shown = (today.exact || field === "voided" ? "" : "at least ") + money(unnamed, null);

@@ -8,7 +8,6 @@ import type { Overview } from "./types";
 /** kassa's limit for any cluster. */
 const PODS_MAX = 64;
 
-// index.html has a number field, because the script of 0.9.0 needs one during a rolling upgrade.
 const field = new QuantityField(1, PODS_MAX, byId("scale-pods"));
 // Not in index.html, which may come from another release during a rolling upgrade.
 const refusal = Object.assign(make("p", "warn"), { id: "scale-refusal", role: "status" });

@@ -24,21 +24,18 @@ export interface Overview {
   builds: Builds;
   backup: string | null;
   pods: Pod[];
-  /** Missing once the pod behind an open page has gone back to an older release. */
-  zones?: Record<number, string>;
-  critical_zones?: string[];
+  zones: Record<number, string>;
+  critical_zones: string[];
   wanted: number;
-  /** These four are missing from a pod of an older release. */
-  pods_min?: number | null;
-  pods_max?: number | null;
-  why_not_scaled?: string | null;
-  why_not_larger?: string | null;
+  pods_min: number | null;
+  pods_max: number | null;
+  why_not_scaled: string | null;
+  why_not_larger: string | null;
   left_to_move: number;
   moves: Move[];
 }
 
-/** A pod of an older release does not tell whether counts are missing. */
-export type Point = [second: number, outcomes: number[], percentilesUs: (number | null)[], lacksCounts?: boolean];
+export type Point = [second: number, outcomes: number[], percentilesUs: (number | null)[], lacksCounts: boolean];
 
 export interface Trial {
   faults: Record<number, string>;
@@ -64,7 +61,7 @@ export interface Found {
   order?: Order;
   item?: Item;
   customer?: Customer;
-  /** The fields of a cart, or of an account in a cluster without `/v1`. A pod of an older release describes everything here. */
+  /** The fields of a cart, or of an account in a cluster without `/v1`. */
   state: Record<string, string>;
   problem: string | null;
   located: Located | null;
@@ -77,13 +74,12 @@ export interface Trace {
 
 // The sums of today. The other side is pod/server/src/operator/ledger.rs.
 
-export interface Amounts { sold: string; refunded: string; voided?: string }
+export interface Amounts { sold: string; refunded: string; voided: string }
 
 /** The counts cover all currencies, and the amounts only money that names no currency. */
 export interface Today extends Amounts {
   sales: number;
   refunds: number;
   exact: boolean;
-  /** Missing once the pod behind an open page has gone back to an older release. */
-  currencies?: (Amounts & { currency: string })[];
+  currencies: (Amounts & { currency: string })[];
 }

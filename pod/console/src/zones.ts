@@ -35,7 +35,7 @@ function card(zone: string) {
 
 let cards: ReturnType<typeof card>[] = [];
 
-export function showZones({ pods, zones = {}, critical_zones = [] }: Overview, trial: Trial | null) {
+export function showZones({ pods, zones, critical_zones }: Overview, trial: Trial | null) {
   const names = [...new Set(pods.flatMap(({ pod }) => zones[pod] ?? []))];
   if (names.length !== cards.length || cards.some(({ zone }) => !names.includes(zone))) {
     cards = names.map(card);

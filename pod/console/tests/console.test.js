@@ -391,17 +391,18 @@ test("a number of pods that cannot be had is refused before the confirmation", a
   }
 });
 
-test("the page obeys the limits that a pod tells, and leaves the refusal to a pod that tells none", async () => {
+test("the page obeys the limits that a pod tells, and leaves the refusal to a pod that knows none", async () => {
   const told = (await (await fetch(`${shop.url}/events?once`)).text()).trim().split("\n\n").at(-1);
-  const { overview: { pods_min, pods_max, why_not_scaled, why_not_larger, ...older }, ...update } = JSON.parse(told.slice("data:".length));
+  const { overview, ...update } = JSON.parse(told.slice("data:".length));
+  const { pods_min, pods_max, why_not_scaled, why_not_larger } = overview;
   assert.deepEqual([pods_min, pods_max, why_not_scaled, why_not_larger], [3, 16, null, null]);
   const other = await shop.visit();
   for (const [limits, pods, selector, text] of [
     [{ pods_max: 4 }, 4, "#confirm-title", "Change from 3 to 4 pods?"],
     [{ why_not_scaled: "`kubectl scale` changes it" }, 4, "#scale-refusal", "Nothing was changed. kubectl scale changes it."],
-    [{}, 2, "#confirm-title", "Change from 3 to 2 pods?"],
+    [{ pods_min: null }, 2, "#confirm-title", "Change from 3 to 2 pods?"],
   ]) {
-    const body = `data: ${JSON.stringify({ ...update, overview: { ...older, ...limits } })}\n\n`;
+    const body = `data: ${JSON.stringify({ ...update, overview: { ...overview, ...limits } })}\n\n`;
     await other.route("**/events", (route) => route.fulfill({ contentType: "text/event-stream", body }));
     await other.reload();
     await other.locator("#pods .badge").first().waitFor();

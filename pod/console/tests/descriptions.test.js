@@ -180,9 +180,3 @@ test("a ref or a cart is found whatever the customer's field holds", async () =>
   await send("PUT", `customers/fay/orders/${ref}`, { lines, payment: "external" });
   assert.match(await lookUp(page, "order", ref, "fay"), new RegExp(`^Order ${ref} of customer fay\\n`));
 });
-
-test("the answer of a pod of an older release is shown as it is", async () => {
-  const json = { state: { credit: "0", balances: "37.5 EUR" }, problem: null, located: null };
-  await page.route("**/lookup/user/old", (route) => route.fulfill({ json }));
-  assert.match(await lookUp(page, "user", "old"), /Balances\n37\.5 EUR/);
-});

@@ -32,6 +32,11 @@ const voidRefund = (order, id, reason = "failed") => v1(`${order}/refunds/${id}/
 
 const lineNotes = () => page.locator("section:has(h2:text('Lines'))").textContent();
 
+async function followLine(index) {
+  await page.locator("section:has(h2:text('Lines')) td a").nth(index).click();
+  await page.locator("section:has(h2:text('Statement'))").waitFor();
+}
+
 async function notes(tab = page) {
   await loaded(tab);
   return (await texts("#view .warn.note", tab)).join(" ");
@@ -187,9 +192,29 @@ test("the void of a return names the units that stay on sale, and counting them 
   await looksRight(page, "office-void-restocked");
   await confirm();
   assert.equal(await availableAtLeeds(), 1);
-  await open(`${item}?location=Leeds`);
+  await followLine(0);
   await act("Count", { Units: "0" }, "at Leeds to 0 units?");
   assert.equal(await availableAtLeeds(), 0);
+
+  // The unit really comes back.
+  await open(order);
+  assert.match(
+    await lineNotes(),
+    /voided refund or chargeback has restocked 1\s×\sphantom\..*use Receive.*only if .* counted out after the void/,
+  );
+  await followLine(0);
+  await act("Receive", { Units: "1" }, "Receive 1 unit");
+  assert.deepEqual([await availableAtLeeds(), (await v1(item)).available], [1, 17]);
+});
+
+test("a line without a location links to the main stock, also if the item has more units elsewhere", async () => {
+  const { order, item } = await sellFour("emptied", {});
+  await v1(`${item}/adjustments/van`, { delta: 16, from: "", location: "Leeds", reason: "transfer" });
+  await open(order);
+  await followLine(0);
+  await press(page, "Count");
+  assert.equal(await controlOf("Location").inputValue(), "");
+  await press(page, "Close");
 });
 
 test("a void says nothing of stock if nothing was restocked, and does not expect cancelled units to come back", async () => {
@@ -461,6 +486,7 @@ test("the steps for a wallet that is too low for a void leave the customer with 
   await confirm();
   await prepare("Refund again", {}, "Refund €100.00?");
   await shows(page, ".effects", "€50.00 goes to the customer's wallet");
+  assert.doesNotMatch(await warnings(), /The voided refund gave/);
   await confirm();
   await open(customer);
   await act("Adjust wallet", { Change: ["take"], Amount: "30", Reason: "after a void" }, "Take €30.00");
@@ -507,6 +533,29 @@ test("after another void, the steps repeat the refund in two parts, and leave th
       ["0", "10", "0.34"],
     ],
   );
+});
+
+test("Refund again warns if the wallet would get another part than before, and says how to give it the same", async () => {
+  const lines = [{ sku: "slipped", quantity: 4, unit_price: "20", tax: "20" }];
+  const refunds = { first: { amount: "40" }, second: { amount: "30", tax: "1" } };
+  const { order, customer } = await spendRefund("slipped", refunds, "15", { lines });
+  await voidRefund(order, "first");
+  await v1(`${customer}/adjustments/for-a-void`, { delta: "15", currency: "EUR", reason: "for a void" });
+  await voidRefund(order, "second");
+  await open(order);
+  await loaded();
+  await page.locator("li", { hasText: "€30.00" }).getByRole("button", { name: "Refund again" }).click();
+  await review({});
+  await shows(page, "#dialog-title", "Refund €30.00?");
+  assert.match(
+    await warnings(),
+    /gave €20.00 to the wallet, and this one gives it €0.00.*do not confirm.*€20.00 with €0.66 of tax to the wallet.*€10.00 with €0.34/,
+  );
+  await looksRight(page, "office-other-wallet-part");
+  await press(page, "Back");
+  await review({ "Refund to": ["wallet"] });
+  await shows(page, "dialog .warn", /gave €20.00 to the wallet, and this one gives it €30.00.$/);
+  await page.keyboard.press("Escape");
 });
 
 test("a token that cannot refund is told of voided money and of a full refund, but of no button", async () => {

@@ -278,3 +278,17 @@ test("an unanswered change ends with a token that kassa no longer takes", async 
   await shows(credit.tab, ".sign-in", /This token is unknown.*The last change in this tab is unanswered/);
   await hasForgotten(credit);
 });
+
+test("Low stock leaves out items that are off sale, however many there are", async () => {
+  const retired = Array.from({ length: 120 }, (_, index) => ({ sku: `retired-${index}`, price: "5", for_sale: false }));
+  await v1("items", { rows: [...retired, { sku: "reorder", price: "5" }] }, "POST");
+  const { data } = await v1("items?available_below=1&limit=1000");
+  assert.equal(data.filter(({ for_sale }) => !for_sale).length, retired.length);
+  const tab = await shop.visit(OFFICE, SHOP);
+  await signIn(tab, shop.tokens.shop);
+  await loaded(tab);
+  await open("?below=1", tab);
+  await shows(tab, "section", /Low stock.*reorder/);
+  assert.doesNotMatch(await tab.locator("#view").textContent(), /retired/);
+  await tab.close();
+});

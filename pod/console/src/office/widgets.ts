@@ -114,6 +114,8 @@ export interface List<T> {
   pageSize: number;
   /** A filter that kassa does not have. */
   keep?(row: T): boolean;
+  /** Whether further rows are read in the place of those that `keep` drops. */
+  fillsPage?: boolean;
   /** Loads what the columns need besides the rows. */
   prepare?(rows: T[]): Promise<void>;
   columns: Column<T>[];
@@ -126,8 +128,28 @@ export interface List<T> {
 /** The rows that `keep` has kept. `searched` counts all rows that were read. */
 type KeptPage<T> = Page<T> & { searched: number };
 
+/** The most rows that kassa lists on one page. */
+const PAGE_SIZE_MAX = 1000;
+
+const joinPages = <T>(first: KeptPage<T>, next: KeptPage<T>): KeptPage<T> => ({
+  ...next,
+  data: [...first.data, ...next.data],
+  searched: first.searched + next.searched,
+});
+
 export async function readPage<T>(list: List<T>, cursor?: string | null): Promise<KeptPage<T>> {
-  const page = await list.source({ cursor, limit: list.pageSize }).page(PAGING);
+  let last = await readOnce(list, cursor, list.pageSize);
+  let page = last;
+  while (list.fillsPage && page.has_more && page.data.length < list.pageSize && last.data.length < last.searched) {
+    // Each request doubles the rows that are searched, so many dropped rows cost few requests.
+    last = await readOnce(list, page.cursor, Math.min(page.searched, PAGE_SIZE_MAX));
+    page = joinPages(page, last);
+  }
+  return page;
+}
+
+async function readOnce<T>(list: List<T>, cursor: string | null | undefined, limit: number): Promise<KeptPage<T>> {
+  const page = await list.source({ cursor, limit }).page(PAGING);
   const data = page.data.filter((row) => list.keep?.(row) ?? true);
   await list.prepare?.(data);
   return { ...page, data, searched: page.data.length };
@@ -152,9 +174,7 @@ export function growingTable<T>(list: List<T>, firstPage?: KeptPage<T>) {
     const showMore = async () => {
       footer.replaceChildren(loading());
       try {
-        const next = await readPage(list, page.cursor);
-        const data = [...page.data, ...next.data];
-        box.replaceChildren(...show({ ...next, data, searched: page.searched + next.searched }));
+        box.replaceChildren(...show(joinPages(page, await readPage(list, page.cursor))));
         focusRow(box, page.data.length);
       } catch (error) {
         footer.replaceChildren(failure(error as Error, showMore));

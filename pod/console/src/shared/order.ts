@@ -25,7 +25,7 @@ const STATUSES: Record<string, [string, Tone]> = {
 };
 
 /** The part of `refunded` that the provider had already given back, as for a chargeback. */
-export const settledSum = ({ refunds }: Order) => sum(refunds.map(({ settled_amount = "0" }) => exact(settled_amount)));
+export const settledSum = ({ refunds }: Order) => sum(refunds.map(({ settled_amount }) => exact(settled_amount)));
 
 function refundStatus(order: Order) {
   const [full, partial] =

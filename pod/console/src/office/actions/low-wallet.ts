@@ -1,12 +1,14 @@
-// What the form of a void says if the wallet no longer has the money that the void takes back.
+// What the form of a void says if the wallet no longer has the money that the void takes back, and what Refund again says if it
+// would not bring that money back.
 
-import type { Order, Refund } from "kassa-client";
+import type { Entry, Order, Refund } from "kassa-client";
 import { make } from "../../dom";
 import { exact, money } from "../../shared/amounts";
 import { providerPart, share, withProvider } from "../../shared/pricing";
+import { partsOf } from "../../shared/refund";
 import { balancesOf } from "../../shared/wording";
 import { kassa } from "../api";
-import { warningNotes } from "../widgets";
+import { type Warning, warningNotes } from "../widgets";
 
 /** Empty if the wallet has enough. */
 export async function lowWalletAdvice(order: Order, refund: Refund): Promise<HTMLElement[]> {
@@ -45,17 +47,40 @@ const repeatAtOnce = ({ currency }: Order, refund: Refund): Repeat => [
   [`Press Refund again, and let ${money(refund.wallet_amount, currency)} go to the wallet as before.`],
 ];
 
+const repeatInParts = (order: Order, refund: Refund): Repeat => [
+  `${NO_GIFT} Do not use Refund again for that. Another void has left room on the card, so the wallet would get ` +
+    `less than ${money(refund.wallet_amount, order.currency)}. Note these steps instead, and take all five:`,
+  refundsInParts(order, exact(refund.amount), exact(refund.tax), exact(refund.wallet_amount)),
+];
+
 /** The two parts share the refund's tax. The form would suggest the order's rate, which may be another. */
-function repeatInParts(order: Order, refund: Refund): Repeat {
-  const show = (amount: bigint) => money(amount, order.currency);
-  const [toWallet, tax] = [exact(refund.wallet_amount), exact(refund.tax)];
-  const walletTax = share(order, tax, toWallet, exact(refund.amount));
-  const step = (amount: bigint, taxInAmount: bigint, target: string) =>
-    `Press Refund, choose no units, and refund ${show(amount)}` +
-    `${order.tax === "0" ? "" : ` with ${show(taxInAmount)} of tax`} ${target}.`;
+function refundsInParts(order: Order, amount: bigint, tax: bigint, toWallet: bigint): string[] {
+  const show = (part: bigint) => money(part, order.currency);
+  const walletTax = share(order, tax, toWallet, amount);
+  const step = (part: bigint, taxInPart: bigint, target: string) =>
+    `Press Refund, choose no units, and refund ${show(part)}` +
+    `${order.tax === "0" ? "" : ` with ${show(taxInPart)} of tax`} ${target}.`;
+  return [step(toWallet, walletTax, "to the wallet"), step(amount - toWallet, tax - walletTax, "the way it was paid")];
+}
+
+/**
+ * Warns if Refund again, with this `tax`, gives the wallet another part than the voided refund did. The steps above are no longer
+ * shown by then, since the wallet has got its money.
+ */
+export function walletPartWarning(order: Order, refund: Refund, entries: Entry[], tax: bigint, toWallet: bigint): Warning {
+  const parts = partsOf(order, refund, entries);
+  if (!parts) return false;
+  const [amount, before] = [exact(refund.voided!.amount), exact(parts.wallet_amount ?? "0")];
+  if (toWallet === before) return false;
+  const show = (part: bigint) => money(part, order.currency);
+  const difference = `The voided refund gave ${show(before)} to the wallet, and this one gives it ${show(toWallet)}.`;
+  if (toWallet > before) return difference;
+  const instead =
+    before === amount ? ["Go back, and choose the wallet."] : ["Close this form.", ...refundsInParts(order, amount, tax, before)];
   return [
-    `${NO_GIFT} Do not use Refund again for that. Another void has left room on the card, so the wallet would get ` +
-      `less than ${show(toWallet)}. Note these steps instead, and take all five:`,
-    [step(toWallet, walletTax, "to the wallet"), step(providerPart(refund), tax - walletTax, "the way it was paid")],
-  ];
+    difference,
+    "If you added money to the wallet for the void, you may then be unable to take it out again, and the customer keeps it.",
+    "In that case, do not confirm.",
+    ...instead,
+  ].join(" ");
 }

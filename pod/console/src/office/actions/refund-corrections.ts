@@ -19,7 +19,7 @@ import { muted, type Warning } from "../widgets";
 import { WrongEntry } from "../wrong-entry";
 import { amountFields } from "./amount-fields";
 import type { Action, Draft, Offer } from "./dialog";
-import { lowWalletAdvice } from "./low-wallet";
+import { lowWalletAdvice, walletPartWarning } from "./low-wallet";
 import { entriesForVoids, put } from "./order";
 import { amountAndTax, type Target, targetChoice, taxEffect, whoPays } from "./refund";
 
@@ -145,11 +145,13 @@ async function refundAgain(order: Order, index: number): Promise<Draft> {
     fields: [muted(`The reason for the void was: ${isolate(voided.reason)}`), ...target.fields, field("Reason (optional, no personal data)", reason)],
     plan(random) {
       const [id, to] = [random + AGAIN + index, target.read()];
+      const split = splitRefund(order, amount, to === "wallet");
       return {
         id,
         ...put(order, `refunds/${id}`, { ...amountAndTax(order, amount, tax), to, reason: reason.value.trim() || "Refunded again after a void" }),
         question: `Refund ${shown}?`,
-        effects: present(taxEffect(order, tax), ...whoPays(order, splitRefund(order, amount, to === "wallet"))),
+        warnings: [walletPartWarning(order, refund, entries, tax, exact(split.wallet_amount))],
+        effects: present(taxEffect(order, tax), ...whoPays(order, split)),
         done: `Recorded a refund of ${shown}.`,
       };
     },

@@ -11,7 +11,7 @@ import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { checkbox, checkboxField, field, noteInput, requiredSelect } from "../fields";
 import { describeUnits, listUnits } from "../names";
-import { receiveNote } from "../receive-note";
+import { receiveNotes } from "../receive-notes";
 import { type CheckedTerms, checkTerms, hasStock, refundTerms, type Terms } from "../refund-terms";
 import { refundTwiceWarning, surplusNote } from "../refund-warnings";
 import { hasLevel4 } from "../settings";
@@ -72,7 +72,7 @@ function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancel
   const fields = make("div", "stack", ...present<Child>(
     !isCancellation && toPack.length > 0 && muted("A partial refund stops no parcel. For units that are not shipped yet, use Cancel."),
     ...picker.fields,
-    ...present(!isCancellation && receiveNote(order)).map((note) => muted(note)),
+    ...(isCancellation ? [] : receiveNotes(order)).map((note) => muted(note)),
     // A note speaks of the first two sums, so no other figure may stand above them.
     hasSums && facts("facts", listSums(order, sums)),
     ...notes.map((note) => muted(note)),

@@ -11,7 +11,7 @@ export type DaySums = Pick<SalesRow, "day" | "currency" | "orders" | "sales" | "
 
 const DAYS_PER_LABEL = 7;
 
-const voided = (row: DaySums) => exact(row.voided_refunds ?? "0");
+const voided = (row: DaySums) => exact(row.voided_refunds);
 
 export function salesChart(rows: DaySums[]) {
   const show = (amount: string | bigint) => money(amount, rows[0]!.currency);

@@ -1,7 +1,6 @@
 // One item: its prices, its units at each location, its open orders, and the statement of one location.
 
 import type { Item, Location, Order } from "kassa-client";
-import { queryString } from "kassa-client/transport";
 import { count, make } from "../../dom";
 import { exact } from "../../shared/amounts";
 import { entryBalance, entryChange, isOfSettings } from "../../shared/entry";
@@ -11,12 +10,12 @@ import { isolate } from "../../text";
 import { itemChanges } from "../actions/changes";
 import { actionButtons, type Offer } from "../actions/dialog";
 import { putOnSale, receive, recount, removePrice, rename, reprice, takeOffSale, transfer } from "../actions/item";
-import { itemPath } from "../addresses";
 import { kassa } from "../api";
 import { itemName } from "../names";
 import { hasLevel4 } from "../settings";
 import { mistypedRecall, unpayablePrice } from "../warnings";
-import { address, type AddressedView, badge, card, type Column, facts, growingTable, heading, paragraphs, table, tabs, toolbar, warningNotes } from "../widgets";
+import { type AddressedView, badge, card, type Column, facts, growingTable, heading, paragraphs, table, tabs, toolbar, warningNotes } from "../widgets";
+import { addressAt } from "./items";
 import { CUSTOMER, FILTERS, ID, PLACED } from "./order-list";
 import { statement } from "./statement";
 
@@ -73,9 +72,6 @@ export async function itemView(sku: string, wanted: string | null): Promise<Addr
   ];
   return { nodes, fullAddress: addressAt(sku, location) };
 }
-
-/** `address` would leave out the empty id of the unnamed location. */
-const addressAt = (sku: string, location: string): string => address(itemPath(sku)) + queryString({ location });
 
 /** These hold at every location, so they do not belong under the tab of one. */
 function settingsChanges(sku: string) {

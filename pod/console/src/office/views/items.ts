@@ -1,6 +1,7 @@
 // The list of items. kassa lists items unsorted, so the office reads a batch that holds most shops' whole range, and sorts that.
 
-import type { Item } from "kassa-client";
+import type { Item, OrderLine } from "kassa-client";
+import { queryString } from "kassa-client/transport";
 import { count, make } from "../../dom";
 import { money } from "../../shared/amounts";
 import { alphabetically, plural, present, pricesOf, totalUnits } from "../../shared/wording";
@@ -15,13 +16,21 @@ const BATCH_ITEMS = 5000;
 const PAGE_SIZE = 1000;
 const ROWS_SHOWN = 50;
 
-/** A link with the item's name. The SKU and the `notes` stand below. */
-export const itemCell = (item: Named & { stock?: boolean }, ...notes: string[]) => {
-  const text = nameOf(item) ?? isolate(item.sku);
-  return make("div", "", item.stock === false ? text : link(text, itemPath(item.sku)), make("small", "", present(nameOf(item) && isolate(item.sku), ...notes).join(" · ")));
-};
+/** `address` would leave out the empty id of the unnamed location. */
+export const addressAt = (sku: string, location: string): string => address(itemPath(sku)) + queryString({ location });
 
-export const ITEM: Column<Item> = ["Item", (item) => itemCell(item)];
+/** The item's name, as a link if there is an `href`. The SKU and the `notes` stand below. */
+function itemCell(item: Named, href: string | false, notes: string[] = []) {
+  const text = nameOf(item) ?? isolate(item.sku);
+  const details = present(nameOf(item) && isolate(item.sku), ...notes).join(" · ");
+  return make("div", "", href ? Object.assign(make("a", "", text), { href }) : text, make("small", "", details));
+}
+
+/** Links to the line's own location, since the forms on the item's page begin with the location that the page shows. */
+export const lineCell = (line: OrderLine, notes: string[]) =>
+  itemCell(line, line.stock && addressAt(line.sku, line.location ?? ""), notes);
+
+export const ITEM: Column<Item> = ["Item", (item) => itemCell(item, address(itemPath(item.sku)))];
 export const AVAILABLE: Column<Item> = ["Available", (item) => count(totalUnits(item, "available")), "number"];
 
 const COLUMNS: Column<Item>[] = [

@@ -12,11 +12,11 @@ import { entriesForVoids, orderSubject, readEntries, readOrder, release, shippin
 import { cancel, refund } from "../actions/refund";
 import { settle } from "../actions/refund-corrections";
 import { customerPath, slipPath } from "../addresses";
-import { receiveNote } from "../receive-note";
+import { receiveNotes } from "../receive-notes";
 import { hasLevel4, shopLink } from "../settings";
 import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, muted, table, toolbar } from "../widgets";
 import { history } from "./history";
-import { itemCell } from "./items";
+import { lineCell } from "./items";
 import { status } from "./order-list";
 import { voidedMoney } from "./voided-money";
 
@@ -29,7 +29,7 @@ export async function orderView(ref: string) {
   const links = present(shopLink("order", order.id), shopLink("customer", order.customer));
   const entries = await entriesForVoids(order);
   const loadHistory = async () => history(order, entries.length ? entries : await readEntries(order));
-  const notes = present(receiveNote(order)).map((note) => muted(note));
+  const notes = receiveNotes(order).map((note) => muted(note));
   const linesCard = card("Lines", order.lines.length ? [lines(order, entries), sums(order), ...notes] : [empty(NEVER_PLACED)]);
   return [
     heading(`Order ${isolate(order.id)}`, status(order), toolbar(...actionButtons(orderSubject(order, actions)), ...slip)),
@@ -54,7 +54,7 @@ function actions(order: Order) {
 function lines(order: Order, entries: Entry[]) {
   const notes = lineNotes(order, entries);
   const columns: Column<OrderLine>[] = [
-    ["Item", (line) => itemCell(line, ...notes.get(line)!)],
+    ["Item", (line) => lineCell(line, notes.get(line)!)],
     ...lineFigures(order).map(([title, cell]): Column<OrderLine> => [title, cell, "number"]),
   ];
   const showAll = button(`Show all ${count(order.lines.length)} lines`, () => {

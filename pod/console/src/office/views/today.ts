@@ -44,7 +44,7 @@ async function sales(query: Query) {
   );
 }
 
-const sums = ({ currency, sales, refunds, voided_refunds = "0", orders }: DaySums) =>
+const sums = ({ currency, sales, refunds, voided_refunds, orders }: DaySums) =>
   facts("figures", present<Fact>(
     [currency ? `Sales in ${currency}` : "Sales", money(sales, currency)],
     ["Refunds", money(refunds, currency)],
@@ -71,6 +71,9 @@ function lowStock(query: Query) {
   const items = growingTable<Item>({
     source: (paging) => kassa().listItems({ ...paging, available_below }),
     pageSize: ROWS_SHOWN,
+    // No item can be deleted, so a shop may have far more retired items than items to reorder.
+    keep: (item) => item.for_sale,
+    fillsPage: true,
     columns: [ITEM, AVAILABLE],
     ifEmpty: "No item is running low.",
   });

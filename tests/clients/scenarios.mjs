@@ -102,6 +102,17 @@ export const SCENARIOS = {
     assert.deepEqual(called, new Set(operations.map(({ operationId }) => operationId)));
   },
 
+  async "rates of tax reach kassa, and a voided refund's taxes can be sent again"({ id, direct }) {
+    const lines = [{ sku: "fee", quantity: 1, stock: false, unit_price: "100", tax_rate: "5.5" }];
+    const terms = { lines, payment: "external", currency: "EUR", tax_region: "FR" };
+    const { ref, taxes, tax_region } = await direct.place_order(id, "1", terms);
+    assert.deepEqual([taxes, tax_region], [[{ rate: "5.5", amount: "105.5", tax: "5.5" }], "FR"]);
+    await direct.refund_order_by_ref(ref, "a", { taxes: [{ rate: "5.5", amount: "21.1" }], reason: "test" });
+    const { voided } = (await direct.void_refund_by_ref(ref, "a", { reason: "test" })).refunds[0];
+    const { refunds } = await direct.refund_order_by_ref(ref, "b", { taxes: voided.taxes, reason: "test" });
+    assert.deepEqual(refunds[1].taxes, [{ rate: "5.5", amount: "21.1", tax: "1.1" }]);
+  },
+
   async "corrections have their refusals and events, and take effect once"({ id, direct, through }) {
     const reason = "test";
     const codeOf = async (call) => (await failureOf(call)).code;

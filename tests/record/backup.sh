@@ -9,6 +9,8 @@ port=${3:-22000}
 . "$(dirname "$0")/commerce.sh"
 # shellcheck source=tests/record/corrections.sh
 . "$(dirname "$0")/corrections.sh"
+# shellcheck source=tests/record/rates.sh
+. "$(dirname "$0")/rates.sh"
 work=$(mktemp -d)
 trap 'kill "$pod"; wait; rm -rf "$work"' EXIT
 cd "$work"
@@ -48,6 +50,7 @@ trade() {
   printf '%s\ttrue\n' "$cart" >>carts.tsv
   if has_level 3; then trade_with_tax "$1"; fi
   if has_level 4; then correct_orders "$1"; fi
+  if has_level 6; then trade_with_rates "$1"; fi
 }
 
 trade 5 >/dev/null

@@ -12,6 +12,8 @@ scripts=$(realpath "$(dirname "$0")")
 . "$scripts/commerce.sh"
 # shellcheck source=tests/record/corrections.sh
 . "$scripts/corrections.sh"
+# shellcheck source=tests/record/rates.sh
+. "$scripts/rates.sh"
 
 CASES=(stopped killed checkpoints checkpoints-killed other-protocols other-protocols-killed blocking blocking-killed
   replaced-disk five-pods one-pod)
@@ -299,6 +301,7 @@ record() {
     trade
     if has_level 3; then trade_with_tax ''; fi
     if has_level 4; then correct_orders ''; fi
+    if has_level 6; then trade_with_rates ''; fi
     if has_level 3; then read_commerce; fi
     if has_level 4; then read_corrections; fi
   fi

@@ -120,7 +120,7 @@ books() {
     "$kassa" export "$what" --data data --format jsonl 2>>up.log | jq --slurp . >"$out/export-$what.json"
     "$kassa" export "$what" --data data 2>>up.log | sed -n "1s/^/$what /p"
   done >"$out/export-columns.txt"
-  for what in prices balances locations shipments; do
+  for what in prices balances locations shipments taxes; do
     "$kassa" export "$what" --data data 2>>up.log | sed -n "1s/^/$what /p"
   done >>"$out/export-columns.txt"
   curl -sSf -o /dev/null -X PUT "${order%1}2" \

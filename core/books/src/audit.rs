@@ -36,6 +36,7 @@ mod replacements;
 mod sales;
 mod scope;
 mod tallies;
+mod taxes;
 mod verdict;
 
 pub use verdict::{Finding, Verdict};

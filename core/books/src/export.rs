@@ -10,10 +10,12 @@ mod entries;
 mod facts;
 mod lookups;
 mod orders;
+mod taxes;
 
 pub use accounts::each_account;
 pub use entries::{EntryRow, each_entry_row};
 pub use orders::{each_order, each_shipped_order};
+pub use taxes::{TaxRow, each_tax_row};
 
 use super::cut::Settled;
 use super::period::Period;

@@ -31,6 +31,7 @@ pub mod sales;
 pub mod search;
 pub mod shapes;
 pub mod spill;
+mod taxes;
 #[cfg(test)]
 mod tests;
 pub mod trim;

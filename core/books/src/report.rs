@@ -1,7 +1,9 @@
-//! The sums of one day. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
+//! The sums of a day or a month. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
 
+mod taxes;
 mod voids;
 
+pub use taxes::{TaxGroup, TaxSums, TaxTable, Taxed};
 pub use voids::{VoidedRefunds, Voids};
 
 use super::{Cluster, Result, heads, read, seek, shards_of};
@@ -35,6 +37,7 @@ pub struct Report {
     pub shipments: u64,
     pub units_shipped: u128,
     pub currencies: BTreeMap<Currency, Sums>,
+    pub taxes: TaxTable,
 }
 
 /// The counts and amounts of one currency.
@@ -121,6 +124,7 @@ impl Report {
     fn add(&mut self, change: &Change) {
         let sums = Sums::of(change);
         self.sales.add(change.sales());
+        self.taxes.add(change);
         if let Some(currency) = change.currency() {
             self.currencies.entry(currency).or_default().add(&sums);
             self.external.add(Sales { sold: Money::ZERO, refunded: Money::ZERO, ..sums.external });

@@ -4,6 +4,7 @@ mod accounts;
 mod entries;
 mod events;
 mod orders;
+mod taxes;
 
 pub use accounts::{AccountName, Customer, Item, ItemOrCustomer, Listing, Location};
 pub use entries::{Entry, OrderVersion};
@@ -11,6 +12,7 @@ pub use events::Event;
 pub use orders::{
     Order, OrderLine, Refund, RefundVoid, RefundedLine, Shipment, ShipmentVoid, ShippedLine, VoidedShipment,
 };
+pub use taxes::TaxByRate;
 
 use jiff::Timestamp;
 use jiff::fmt::temporal::DateTimePrinter;

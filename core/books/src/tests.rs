@@ -10,6 +10,7 @@ mod forged;
 mod large_orders;
 mod orders;
 mod restore;
+mod taxes;
 
 use super::cut::Settled;
 use super::feed::Start;

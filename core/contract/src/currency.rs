@@ -81,7 +81,8 @@ impl Coin {
         self.times(self.count(amount).saturating_mul(part).checked_div(whole).unwrap_or_default())
     }
 
-    fn times(self, count: u128) -> Money {
+    /// The value of so many coins, or [`Money::MAX`] if that overflows.
+    pub(crate) fn times(self, count: u128) -> Money {
         let units = i128::try_from(count).ok().and_then(|count| count.checked_mul(self.units));
         units.and_then(Money::from_units).unwrap_or(Money::MAX)
     }

@@ -41,8 +41,10 @@ impl Level {
     pub const JOINT_MOVES: Self = Self(5);
     /// The first level at which a pod tells its peers that their cluster has formed beside an older one.
     pub const SECOND_CLUSTERS: Self = Self(5);
+    /// The first level at which an order's lines have rates of tax.
+    pub const TAX_RATES: Self = Self(6);
     /// The highest level that this build supports.
-    pub const HIGHEST: Self = Self(5);
+    pub const HIGHEST: Self = Self(6);
 
     /// Makes a random disk id that ends in this level, which is the highest that the pod's build supports.
     #[must_use]

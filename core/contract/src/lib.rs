@@ -17,6 +17,7 @@ pub mod request;
 pub mod sales;
 pub mod search;
 pub mod status;
+pub mod taxes;
 pub mod text;
 mod time;
 pub mod v1;

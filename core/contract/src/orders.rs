@@ -14,6 +14,7 @@ use crate::ids::{ItemId, OrderId};
 use crate::items::{LocationId, StockAccount};
 use crate::level::Level;
 use crate::money::Money;
+use crate::taxes::{RatePart, TaxRate, TaxRegion};
 use crate::time::LedgerTime;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
@@ -81,6 +82,12 @@ extensible! {
         pub replaced_by: Option<OrderId>,
         pub shipments: Vec<Shipment>,
     }
+    #[since(TAX_RATES)]
+    struct OrderAdded6 {
+        pub tax_region: Option<TaxRegion>,
+        /// Whether the shop gave the lines' taxes beside their rates.
+        pub has_own_taxes: bool,
+    }
 }
 
 #[derive(
@@ -131,6 +138,10 @@ extensible! {
         /// How many of the units were taken over from the hold that the order replaces. The others were reserved.
         pub inherited: u64,
     }
+    #[since(TAX_RATES)]
+    struct LineAdded6 {
+        pub tax_rate: Option<TaxRate>,
+    }
 }
 
 extensible! {
@@ -163,6 +174,11 @@ extensible! {
         pub reference: Option<String>,
         /// A voided refund keeps its amounts here, but they no longer count as refunded.
         pub voided: Option<Void>,
+    }
+    #[since(TAX_RATES)]
+    struct RefundAdded6 {
+        /// The parts of `amount` and `tax` at each rate that has a part, from the highest rate down.
+        pub taxes: Vec<RatePart>,
     }
 }
 
@@ -257,12 +273,13 @@ impl Order {
     /// The order's approximate size as JSON. Its binary encoding is smaller.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let lines = self.lines.iter().map(|line| 80 + line.sku.0.len() + line.location.len());
+        let rate = if self.has_rates() { 20 } else { 0 };
+        let lines = self.lines.iter().map(|line| 80 + rate + line.sku.0.len() + line.location.len());
         let refunds = self.refunds.iter().map(|it| {
             100 + it.id.len()
                 + it.reason.len()
                 + it.reference.as_ref().map_or(0, String::len)
-                + 45 * it.lines.len()
+                + 45 * (it.lines.len() + it.taxes.len())
         });
         let voids: usize = self.voids().map(|void| 100 + void.reason.len()).sum();
         let shipment = |it: &Shipment| {

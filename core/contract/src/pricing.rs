@@ -31,6 +31,30 @@ impl Refund {
     }
 }
 
+/// The money and the tax that an order, or one of its rates, has not refunded.
+#[derive(Clone, Copy, Debug)]
+pub struct Unrefunded {
+    pub amount: Money,
+    pub tax: Money,
+}
+
+impl Unrefunded {
+    /// The tax in a refund of `amount`, at the ratio of tax to money that is left.
+    pub(crate) fn tax_in(self, coin: Coin, amount: Money) -> Money {
+        coin.share(self.tax, coin.count(amount), coin.count(self.amount)).min(amount)
+    }
+
+    /// Fits a default `tax` to a refund of `amount`.
+    ///
+    /// The tax is raised until no more tax than money is kept, since no later refund could return the excess. Then the tax is
+    /// lowered to at most the amount and the unrefunded tax.
+    #[must_use]
+    pub fn fit_tax(self, tax: Money, amount: Money) -> Money {
+        let least = self.tax.saturating_sub(self.amount.saturating_sub(amount));
+        tax.max(least).min(amount).min(self.tax)
+    }
+}
+
 impl Order {
     /// The smallest coin of the order's currency. `None` if the order names no currency.
     #[must_use]
@@ -48,7 +72,7 @@ impl Order {
     /// Computes what the order's `total` has to be.
     ///
     /// # Errors
-    /// If an amount is too large, or is no whole number of coins.
+    /// If an amount is too large, or is no whole number of coins, or if the shop's own tax does not fit its rate.
     pub fn checked_total(&self) -> Result<Money, Refusal> {
         let excess =
             |cost| format!("the discount of {} is more than the lines cost, which is {cost}", self.discount);
@@ -68,6 +92,9 @@ impl Order {
         let cost: Money = self.lines.iter().map(Line::discounted_price).sum();
         if self.discount > cost {
             return Err(bad_amount("/discount", excess(cost)));
+        }
+        if let Some(coin) = self.coin().filter(|_| self.has_own_taxes) {
+            self.check_own_taxes(coin)?;
         }
         let totals = self.line_totals();
         if let Some(index) = self.lines.iter().zip(&totals).position(|(line, total)| line.tax > *total) {
@@ -117,16 +144,22 @@ impl Order {
     #[must_use]
     pub fn line_totals(&self) -> Vec<Money> {
         let Some(coin) = self.coin() else { return self.lines.iter().map(Line::price).collect() };
+        let total = |(line, value): (&Line, Money)| {
+            if self.tax_included { value } else { value.saturating_add(line.tax) }
+        };
+        self.lines.iter().zip(self.line_values(coin)).map(total).collect()
+    }
+
+    /// Each line's price after its own discount and its share of the order's, without added tax.
+    pub(crate) fn line_values(&self, coin: Coin) -> impl Iterator<Item = Money> {
         let all_coins = coin.count(self.lines.iter().map(Line::discounted_price).sum());
         let (mut coins_so_far, mut shared_so_far) = (0, Money::ZERO);
-        let total = |line: &Line| {
+        self.lines.iter().map(move |line| {
             coins_so_far += coin.count(line.discounted_price());
             let shared = coin.share(self.discount, coins_so_far, all_coins);
             let share = shared.saturating_sub(std::mem::replace(&mut shared_so_far, shared));
-            let added_tax = if self.tax_included { Money::ZERO } else { line.tax };
-            line.discounted_price().saturating_sub(share).saturating_add(added_tax)
-        };
-        self.lines.iter().map(total).collect()
+            line.discounted_price().saturating_sub(share)
+        })
     }
 
     #[must_use]
@@ -180,9 +213,12 @@ impl Order {
 
     /// The parts of the total and of the tax that are not refunded.
     #[must_use]
-    pub fn unrefunded(&self) -> (Money, Money) {
+    pub fn unrefunded(&self) -> Unrefunded {
         let refunded_tax = self.standing_refunds().map(|refund| refund.tax).sum();
-        (self.total.saturating_sub(self.refunded()), self.tax().saturating_sub(refunded_tax))
+        Unrefunded {
+            amount: self.total.saturating_sub(self.refunded()),
+            tax: self.tax().saturating_sub(refunded_tax),
+        }
     }
 
     /// The default amount and tax of a refund of these units. With a currency, those are the units' parts of their lines' totals
@@ -192,9 +228,9 @@ impl Order {
     /// If the order lacks one of the lines.
     #[must_use]
     pub fn value_of(&self, lines: &[(usize, Returned)]) -> (Money, Money) {
-        let (amount_left, tax_left) = self.unrefunded();
+        let left = self.unrefunded();
         let (amount, tax) = self.parts_of(lines, &self.line_totals(), &mut self.refunded_units());
-        (amount.min(amount_left), tax.min(tax_left))
+        (amount.min(left.amount), tax.min(left.tax))
     }
 
     /// Each refund, voided or not, with the part of the total that was paid for its units. That is zero for a refund without
@@ -210,7 +246,7 @@ impl Order {
     }
 
     /// The units' parts of their lines' `totals` and taxes. `refunded` has each line's units that came before, and gains these.
-    fn parts_of(
+    pub(crate) fn parts_of(
         &self,
         lines: &[(usize, Returned)],
         totals: &[Money],
@@ -238,9 +274,7 @@ impl Order {
     /// The tax in `amount`, at the ratio of tax to money in the unrefunded rest of the order.
     #[must_use]
     pub fn tax_in(&self, amount: Money) -> Money {
-        let (amount_left, tax_left) = self.unrefunded();
-        let share = |coin: Coin| coin.share(tax_left, coin.count(amount), coin.count(amount_left));
-        self.coin().map(share).unwrap_or_default().min(amount)
+        self.coin().map(|coin| self.unrefunded().tax_in(coin, amount)).unwrap_or_default()
     }
 
     /// The tax in `amount`, at the ratio of tax to value of these units. `None` if the units are worth nothing.
@@ -263,17 +297,6 @@ impl Order {
         }
         let coins = (value != BigUint::ZERO).then(|| tax * coin.count(amount) / value)?;
         coin.value().checked_mul(coins.try_into().ok()?)
-    }
-
-    /// Fits a default `tax` to a refund of `amount`.
-    ///
-    /// The tax is raised until the order keeps no more tax than money, since no later refund could return the excess. Then
-    /// the tax is lowered to at most the amount and the unrefunded tax.
-    #[must_use]
-    pub fn fit_tax(&self, tax: Money, amount: Money) -> Money {
-        let (amount_left, tax_left) = self.unrefunded();
-        let least = tax_left.saturating_sub(amount_left.saturating_sub(amount));
-        tax.max(least).min(amount).min(tax_left)
     }
 }
 

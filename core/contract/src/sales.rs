@@ -69,7 +69,7 @@ impl SalesSums {
 }
 
 /// An exact sum of amounts. Two large orders can overflow [`Money`], but this type has room for 10^14 of the largest.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MoneySum {
     /// How many times the sum contains [`Money::LIMIT`].
     high: u64,
@@ -97,6 +97,12 @@ impl MoneySum {
                 Self { high: high - 1, low: self.low.saturating_add(Money::LIMIT).saturating_sub(part.low) }
             }
         }
+    }
+
+    /// Formats this sum less `other`, with a minus if that is negative.
+    #[must_use]
+    pub fn show_difference(self, other: Self) -> String {
+        if self >= other { self.minus(other).to_string() } else { format!("-{}", other.minus(self)) }
     }
 }
 

@@ -13,11 +13,12 @@ Example:
   kassa export entries --format jsonl > ledger.jsonl
   kassa export orders --from 2026-03-01 --to 2026-04-01    the orders of March
   kassa export balances --to 2026-04-01                    the balances in named currencies at the end of March
+  kassa export taxes --from \"2027-01-01 Europe/Berlin\" --to \"2027-02-01 Europe/Berlin\"
   kassa export entries s3://shop/kassa                     from a backup, with the trimmed entries
 
 All rows show the same moment, even while the cluster sells. Items and customers that only `batch_init` has touched are left out, and so are
 checkouts from before the ledger. The command says if a trim has taken rows away, and with --from it then exits with 1.
-A period selects orders by their creation, and shows them as they are now. Entries and shipments go by their own times.
+A period selects orders by their creation, and shows them as they are now. Entries, shipments and taxes go by their own times.
 Large exports are sorted in TMPDIR, and a backup is restored there.
 With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct ExportArgs {

@@ -1,37 +1,42 @@
-//! `kassa report`: the sums of one day.
+//! `kassa report`: the sums of a day or a month.
+
+mod span;
+mod taxes;
 
 use super::source::SourceArgs;
 use clap::Args;
 use jiff::Timestamp;
-use jiff::civil::Date;
-use jiff::tz::TimeZone;
 use kassa_books::report::{Report, Sums, VoidedRefunds, Voids};
-use kassa_books::shapes::{ledger_time, time};
-use kassa_contract::ledger::LedgerTime;
+use kassa_books::shapes::time;
 use kassa_contract::money::Money;
 use kassa_terminal::fail::{self, Exit};
 use kassa_terminal::print;
 use serde_json::{Value, json};
-use std::ops::Range;
+use span::Span;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
   kassa report --day 2026-03-01 --zone Europe/Berlin
+  kassa report --month 2026-03 --zone Europe/Berlin
   kassa report s3://shop/kassa --day 2025-03-01    from a backup, which also has trimmed days
 
 A void counts on its own day: subtract it from the refunds or the shipments.
-A day that has not ended, or that began before the oldest entries of the ledger, is marked as incomplete.
-So is a day with a sum above 1.7e20. If a trim has taken entries of the day, the exit code is 1.
+The table of tax has the net amount and the tax at each rate. Due are the sales and the voids, less the refunds.
+A day or a month that has not ended, or that began before the oldest entries of the ledger, is marked as incomplete.
+So is one with a sum above 1.7e20. If a trim has taken some of its entries, the exit code is 1.
 A backup is restored into TMPDIR, which needs room for one copy of the data.
 With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct ReportArgs {
     /// A date such as 2026-03-01, or `today` or `yesterday`
     #[arg(long, value_name = "DATE", default_value = "today")]
     day: String,
-    /// The time zone in which the day begins and ends, such as Europe/Berlin
-    #[arg(long, value_name = "NAME", default_value = "UTC")]
-    zone: String,
+    /// A month such as 2026-03, in place of a day. It needs --zone
+    #[arg(long, value_name = "MONTH", conflicts_with = "day")]
+    month: Option<String>,
+    /// The time zone in which the day or the month begins and ends, such as Europe/Berlin [default for a day: UTC]
+    #[arg(long, value_name = "NAME")]
+    zone: Option<String>,
     /// Print the report as one JSON object
     #[arg(long)]
     json: bool,
@@ -39,10 +44,27 @@ pub struct ReportArgs {
     pub source: SourceArgs,
 }
 
+impl ReportArgs {
+    fn zone(&self) -> &str {
+        self.zone.as_deref().unwrap_or("UTC")
+    }
+
+    fn span(&self) -> Result<Span, fail::Failure> {
+        match (&self.month, &self.zone) {
+            (None, _) => Span::day(&self.day, self.zone(), Timestamp::now()),
+            (Some(month), Some(zone)) => Span::month(month, zone),
+            (Some(_), None) => Err(fail::usage(
+                "--month needs --zone, because the zone decides to which month a sale near midnight belongs\n\
+                 give the zone of your tax return, such as --zone Europe/Berlin",
+            )),
+        }
+    }
+}
+
 /// # Errors
-/// If the day or the zone is invalid, or the cluster or the backup cannot be read.
+/// If the day, the month or the zone is invalid, or the cluster or the backup cannot be read.
 pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
-    let (date, times) = day(&args.day, &args.zone, Timestamp::now())?;
+    let Span { unit, name, times } = args.span()?;
     let (report, voids) = args.source.read()?.report(times.clone())?;
     let Report {
         as_of,
@@ -58,9 +80,10 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
         shipments,
         units_shipped,
         ref currencies,
+        ref taxes,
     } = report;
     let incomplete: Vec<String> = [
-        (as_of.0 + 1 < times.end.0).then(|| format!("the day had not ended at {}", time(as_of))),
+        (as_of.0 + 1 < times.end.0).then(|| format!("the {unit} had not ended at {}", time(as_of))),
         (began > times.start).then(|| format!("the ledger began at {}", time(began))),
         (trimmed > times.start).then(|| format!("the ledger is trimmed up to {}", time(trimmed))),
         report.has_overflowed().then(|| {
@@ -78,7 +101,7 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
         let (voided, voided_count) =
             (voids.refunds_in(None), voids.refunds.values().map(|it| it.count).sum::<u64>());
         let report = json!({
-            "day": date.to_string(), "zone": args.zone, "from": time(times.start), "until": time(times.end), "as_of": time(as_of),
+            unit: name, "zone": args.zone(), "from": time(times.start), "until": time(times.end), "as_of": time(as_of),
             "complete": incomplete.is_empty(), "incomplete": incomplete,
             "sales": sales.sales, "sold": sales.sold.to_string(), "units": units.to_string(),
             "refunds": sales.refunds, "refunded": sales.refunded.to_string(),
@@ -87,12 +110,13 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
             "prepaid": prepaid.to_string(), "prepayments_returned": prepayments_returned.to_string(),
             "shipments": shipments, "units_shipped": units_shipped.to_string(), "currencies": currencies,
             "voided_refunds": voided_count, "voided": voided.amount.to_string(), "voided_external": voided.external.to_string(),
-            "voided_shipments": voids.shipments, "units_unshipped": voids.units.to_string(),
+            "voided_shipments": voids.shipments, "units_unshipped": voids.units.to_string(), "taxes": taxes::as_json(taxes),
         });
         report.to_string()
     } else {
-        std::iter::once(format!("{date} in {}", args.zone))
+        std::iter::once(format!("{name} in {}", args.zone()))
             .chain(rows(&report, &voids))
+            .chain(taxes::as_text(taxes))
             .chain(incomplete.iter().map(|why| format!("incomplete: {why}")))
             .collect::<Vec<_>>()
             .join("\n")
@@ -161,52 +185,4 @@ fn rows_of_voided(VoidedRefunds { count, amount, external, tax, .. }: &VoidedRef
         format!("    external            {external}"),
         format!("    tax                 {tax}"),
     ]
-}
-
-/// The date that is meant, and its times. A day has 23 or 25 hours when the zone's clocks change.
-fn day(text: &str, zone: &str, now: Timestamp) -> Result<(Date, Range<LedgerTime>), fail::Failure> {
-    let no_zone = |_| {
-        fail::usage(format!("--zone {zone}: no such time zone; give a name such as Europe/Berlin or UTC"))
-    };
-    let zone = TimeZone::get(zone).map_err(no_zone)?;
-    let find = || {
-        let date = match text {
-            "today" => now.to_zoned_datetime(zone.clone()).date(),
-            "yesterday" => now.to_zoned_datetime(zone.clone()).date().yesterday()?,
-            date => Date::strptime("%Y-%m-%d", date)?,
-        };
-        let start =
-            |date: Date| date.to_zoned_datetime(zone.clone()).map(|zoned| ledger_time(zoned.timestamp()));
-        Ok((date, start(date)?..start(date.tomorrow()?)?))
-    };
-    find().map_err(|_: jiff::Error| {
-        fail::usage(format!(
-            "--day {text}: no such day; give a date such as 2026-03-01, `today` or `yesterday`"
-        ))
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_day_is_of_its_zone() {
-        let shown = |text, zone| {
-            let (date, times) =
-                day(text, zone, "2026-03-29T23:30:00Z".parse().unwrap()).map_err(|it| it.to_string())?;
-            Ok::<_, String>(format!("{date} {} {}", time(times.start), time(times.end)))
-        };
-        assert_eq!(
-            shown("today", "UTC").unwrap(),
-            "2026-03-29 2026-03-29T00:00:00.000Z 2026-03-30T00:00:00.000Z"
-        );
-        assert_eq!(
-            shown("yesterday", "Europe/Berlin").unwrap(),
-            "2026-03-29 2026-03-28T23:00:00.000Z 2026-03-29T22:00:00.000Z"
-        );
-        assert!(shown("2026-02-30", "UTC").unwrap_err().starts_with("--day 2026-02-30: no such day"));
-        assert!(shown("01.03.2026", "UTC").is_err());
-        assert!(shown("today", "Europe/Nowhere").unwrap_err().starts_with("--zone Europe/Nowhere"));
-    }
 }

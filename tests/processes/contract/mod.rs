@@ -39,5 +39,6 @@ mod shipping;
 mod shop;
 mod staff;
 mod stock;
+mod tax_rates;
 mod unknown_skus;
 mod v1;

@@ -19,6 +19,7 @@ mod renewal;
 mod scale;
 mod status;
 mod strace;
+mod tax_month;
 mod text;
 mod tokens;
 mod torn_logs;

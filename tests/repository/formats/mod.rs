@@ -5,7 +5,7 @@
 //!
 //! `types` lists the types. `schema` traces them with `qualified` names, `samples` makes golden bytes of them, and `sources`
 //! finds those that the list lacks. `records` has what the machines write, and what every pod must derive alike.
-//! `purchases` has the same for cluster levels 2 to 5.
+//! `purchases` has the same for cluster levels 2 to 6.
 
 mod purchases;
 mod qualified;
@@ -83,6 +83,14 @@ fn commands_of_level_4_write_the_released_records() {
 #[test]
 fn commands_of_level_5_write_the_released_records() {
     assert_unchanged("tracking.txt", &purchases::corrections::lines_of_level_5());
+}
+
+/// No release has level 6 yet, so its lines are pinned beside this file.
+#[test]
+fn commands_of_level_6_write_the_pinned_records() {
+    let today = purchases::rates::lines();
+    record("rates.txt", &today);
+    expect_file![project("tests/repository/formats/rates.txt")].assert_eq(&(today.join("\n") + "\n"));
 }
 
 /// A new field without a default fails here: a pod of the release does not send it.

@@ -21,7 +21,10 @@ use serde_reflection::{Format, Samples, Tracer};
 use std::marker::PhantomData;
 
 pub fn all() -> Vec<Type> {
-    [of_level_1(), of_level_2(), of_level_3(), of_level_4(), of_operators()].into_iter().flatten().collect()
+    [of_level_1(), of_level_2(), of_level_3(), of_level_4(), of_level_6(), of_operators()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn of_level_1() -> Vec<Type> {
@@ -165,6 +168,18 @@ fn of_level_4() -> Vec<Type> {
     ]
 }
 
+fn of_level_6() -> Vec<Type> {
+    vec![
+        postcard::<orders::PurchaseAdded6>("PurchaseAdded6"),
+        postcard::<orders::PurchaseLineAdded6>("PurchaseLineAdded6"),
+        postcard::<orders::RefundRequestAdded6>("RefundRequestAdded6"),
+        postcard::<orders::OrderAdded6>("OrderAdded6"),
+        postcard::<orders::LineAdded6>("LineAdded6"),
+        postcard::<orders::RefundAdded6>("RefundAdded6"),
+        postcard::<ledger::DecisionAdded6>("DecisionAdded6"),
+    ]
+}
+
 fn of_operators() -> Vec<Type> {
     vec![
         // Operator messages. A report holds all of `/status`.
@@ -247,6 +262,7 @@ pub const UNLISTED: &[&str] = &[
     "kassa_api::v1::bodies::orders::Extension",
     "kassa_api::v1::bodies::orders::Refund",
     "kassa_api::v1::bodies::orders::RefundLine",
+    "kassa_api::v1::bodies::orders::RefundTax",
     "kassa_api::v1::bodies::orders::Shipment",
     "kassa_api::v1::bodies::orders::ShipmentLine",
     "kassa_api::v1::bodies::purchases::PurchaseLine",

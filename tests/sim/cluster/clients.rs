@@ -171,6 +171,9 @@ impl World {
         if self.has_level(Level::CORRECTIONS) {
             self.clients.workload.open_corrections(&mut self.rng);
         }
+        if self.has_level(Level::TAX_RATES) {
+            self.clients.workload.open_rates();
+        }
         let next = self.clients.workload.next(client, quiet, self.now_us, &mut self.rng);
         let Some(record) = next else {
             self.clients.idle[client] = true;

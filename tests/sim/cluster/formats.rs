@@ -33,7 +33,7 @@ pub struct Formats {
     tables: fn(Module) -> &'static [u8],
 }
 
-static RELEASED: LazyLock<[Formats; 4]> = LazyLock::new(|| {
+static RELEASED: LazyLock<[Formats; 5]> = LazyLock::new(|| {
     [
         Formats {
             level: 1,
@@ -68,15 +68,24 @@ static RELEASED: LazyLock<[Formats; 4]> = LazyLock::new(|| {
         Formats {
             level: 4,
             variants: Variants::of_schema(include_str!("../../released/72d63d33/formats/schema.txt")),
-            tables: |module| match module {
-                Module::Cluster => b"!bdghklnstz",
-                Module::Payment => b"!abdefhjklmnopqstuvwxyz",
-                Module::Stock => b"!abcdhiklrw",
-                Module::Order => b"!o",
-            },
+            tables: tables_of_levels_4_and_5,
+        },
+        Formats {
+            level: 5,
+            variants: Variants::of_schema(include_str!("../../released/8176fcc0/formats/schema.txt")),
+            tables: tables_of_levels_4_and_5,
         },
     ]
 });
+
+const fn tables_of_levels_4_and_5(module: Module) -> &'static [u8] {
+    match module {
+        Module::Cluster => b"!bdghklnstz",
+        Module::Payment => b"!abdefhjklmnopqstuvwxyz",
+        Module::Stock => b"!abcdhiklrw",
+        Module::Order => b"!o",
+    }
+}
 
 impl Formats {
     /// The formats of `level`. `None` for the highest level, which understands everything.
@@ -158,7 +167,7 @@ impl Formats {
     fn has_entry(&self, shard: Shard, entry: &Entry) -> bool {
         let commands = match &entry.body {
             Body::Commands(commands) => commands,
-            Body::Members(members) => return !members.is_joint(),
+            Body::Members(members) => return self.level >= 5 || !members.is_joint(),
             Body::Lead(_) => return true,
         };
         let has_variants = match shard.module {

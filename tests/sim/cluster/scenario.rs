@@ -313,6 +313,7 @@ impl Scenario {
             .maybe_overlapping(rng)
             .maybe_formed_at(Level::COMMERCE, rng)
             .maybe_formed_at(Level::CORRECTIONS, rng)
+            .maybe_formed_at(Level::LOOKUPS, rng)
     }
 
     /// In half of the seeds, rounds overlap syncs. Those seeds get slower disks, because a real pod overlaps only on a slow disk.

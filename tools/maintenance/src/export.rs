@@ -7,7 +7,7 @@ mod rows;
 use crate::source::{Books, Source};
 use clap::ValueEnum;
 use kassa_books::cut::Settled;
-use kassa_books::export::{self, each_account, each_entry_row, each_order, each_shipped_order};
+use kassa_books::export::{self, each_account, each_entry_row, each_order, each_shipped_order, each_tax_row};
 use kassa_books::period::Period;
 use kassa_books::shapes::{ItemOrCustomer, time};
 use kassa_client::books::failure;
@@ -35,13 +35,15 @@ pub enum Table {
     Balances,
     /// A row for each line of each shipment, and of each void of a shipment
     Shipments,
+    /// The net amount and the tax of each sale, refund and void, with a row for each rate
+    Taxes,
 }
 
 impl Table {
     /// Whether the table shows the state of accounts at one moment. The other tables list events, each with its own
     /// time.
     const fn is_of_accounts(self) -> bool {
-        !matches!(self, Self::Orders | Self::Entries | Self::Shipments)
+        !matches!(self, Self::Orders | Self::Entries | Self::Shipments | Self::Taxes)
     }
 
     /// Names the kind of rows that this export lacks after a trim of the ledger, for a warning to the user.
@@ -55,6 +57,7 @@ impl Table {
             | Self::Shipments => None,
             Self::Orders => Some("checkouts of carts"),
             Self::Entries => Some("entries"),
+            Self::Taxes => Some("sales, refunds and voids"),
         }
     }
 }
@@ -70,7 +73,7 @@ pub enum Format {
 pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyhow::Result<Exit> {
     if table.is_of_accounts() && period.from.is_some() {
         return Err(fail::usage(
-            "--from works only with orders, entries and shipments, because the other tables show one moment\n\
+            "--from works only with orders, entries, shipments and taxes, because the other tables show one moment\n\
              give only --to for the closing balances of a period, and export `entries` for the changes",
         )
         .into());
@@ -84,6 +87,7 @@ pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyh
         Table::Prices => (&[Module::Stock], csv::PRICES),
         Table::Balances => (&[Module::Payment], csv::BALANCES),
         Table::Shipments => (&[Module::Payment], parts::SHIPMENTS),
+        Table::Taxes => (&[Module::Payment], rows::TAXES),
     };
     kassa_client::runtime()?.block_on(async {
         let books = source.open(period.times().start).await?;
@@ -132,6 +136,7 @@ async fn write_shard(
             return each_shipped_order(books, settled, shard, period, write).await;
         }
         Table::Entries => return each_entry_row(books, settled, shard, period, |it| out.write([it])).await,
+        Table::Taxes => return each_tax_row(books, settled, shard, period, |it| out.write([it])).await,
     };
     each_account(books, settled, shard, period.to, |it| write_account(out, it)).await
 }

@@ -44,6 +44,8 @@ export const FIELDS: Record<"Customer" | "Item" | "Order", Record<string, Kind[]
     state: ["string"],
     tax: ["decimal"],
     tax_included: ["boolean"],
+    tax_region: ["string", "null"],
+    taxes: ["array"],
     total: ["decimal"],
     version: ["integer"],
     voided_shipments: ["array"],

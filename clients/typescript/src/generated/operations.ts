@@ -92,7 +92,7 @@ export class Operations extends Transport {
     return this.request("PUT", path`/v1/customers/${customer}/orders/${id}`, {
       ...writeOptions(
         body,
-        "currency discount expected_total hold_seconds metadata reference replaces ship tax_included wallet_amount",
+        "currency discount expected_total hold_seconds metadata reference replaces ship tax_included tax_region wallet_amount",
         options,
       ),
       body,
@@ -137,7 +137,7 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/refunds/${refund}`, {
-      ...writeOptions(body, "amount if_version lines reference settled tax to unshipped", options),
+      ...writeOptions(body, "amount if_version lines reference settled tax taxes to unshipped", options),
       body,
     });
   }
@@ -308,7 +308,7 @@ export class Operations extends Transport {
       orders,
       writeOptions(
         {},
-        "currency discount expected_total hold_seconds metadata reference replaces ship tax_included wallet_amount",
+        "currency discount expected_total hold_seconds metadata reference replaces ship tax_included tax_region wallet_amount",
         ...options,
       ),
     );
@@ -341,7 +341,7 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("PUT", path`/v1/orders/${ref}/refunds/${refund}`, {
-      ...writeOptions(body, "amount if_version lines reference settled tax to unshipped", options),
+      ...writeOptions(body, "amount if_version lines reference settled tax taxes to unshipped", options),
       body,
     });
   }

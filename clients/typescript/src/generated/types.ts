@@ -153,6 +153,13 @@ export type Entry = {
   shipment: string | null;
   /** For `order.shipment_tracked`: the tracking number. */
   shipment_reference: string | null;
+  /** For a sale, a refund or a refund's void: the order's `tax_region`. */
+  tax_region: string | null;
+  /**
+   * For a sale, a refund or a refund's void: the money and the tax at each rate. It is empty if the money has no
+   * rates.
+   */
+  taxes: TaxByRate[] | null;
   time: string;
   /** The account's version after this entry, which is one more than in the account's previous entry. */
   version: number | null;
@@ -369,7 +376,7 @@ export type Location = {
   version: number;
 };
 
-/** A refund of all or part of an order. Send at least one of `lines`, `amount` and `unshipped`. */
+/** A refund of all or part of an order. Send at least one of `lines`, `amount`, `taxes` and `unshipped`. */
 export type NewRefund = {
   /** Why, for people. */
   reason: string;
@@ -387,16 +394,21 @@ export type NewRefund = {
   /** With `settled`: the provider's id of the refund or of the dispute. */
   reference?: string | null;
   /**
-   * Records money that the provider has already given back, as for a chargeback. It needs `amount`, and cannot go
-   * with `to`.
+   * Records money that the provider has already given back, as for a chargeback. It needs `amount` or `taxes`, and
+   * cannot go with `to`.
    */
   settled?: boolean | null;
   /**
    * The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate of the
    * refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the rest of the
-   * order.
+   * order. An order with several rates takes `taxes` instead.
    */
   tax?: Decimal | null;
+  /**
+   * For an order with rates: the money to refund at each rate. This counts as an `amount`, and an `amount` beside
+   * it must be its sum. By default, the money goes to the rates of the refunded units, or else to all rates.
+   */
+  taxes?: RefundTax[] | null;
   /**
    * `wallet` makes the whole refund store credit. By default the provider pays back first, and the wallet gets the
    * rest.
@@ -467,6 +479,10 @@ export type Order = {
   /** The sum of the lines' taxes. */
   tax: Decimal;
   tax_included: boolean;
+  /** The shop's label by which reports group the tax. */
+  tax_region: string | null;
+  /** The total and the tax at each rate, from the highest rate down. It is empty for an order without rates. */
+  taxes: TaxByRate[];
   /** The sum of the lines, less all discounts, plus the tax unless `tax_included`. */
   total: Decimal;
   /** The order's version, which grows by one with each change. */
@@ -493,6 +509,8 @@ export type OrderLine = {
   sku: string;
   stock: boolean;
   tax: Decimal;
+  /** The rate of tax, as a percentage. */
+  tax_rate: string | null;
   /**
    * What the line costs, after its share of the order's discount. An order without a currency does not divide its
    * discount among its lines, so their totals can add up to more than the order's total.
@@ -574,6 +592,8 @@ export type Purchase = {
   ship?: boolean | null;
   /** Whether the prices contain the lines' `tax`. By default the tax is added. */
   tax_included?: boolean | null;
+  /** A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. */
+  tax_region?: string | null;
   /** The part of the total that the wallet pays at once. Allowed only if `payment` is `external`. */
   wallet_amount?: Decimal | null;
 };
@@ -595,8 +615,17 @@ export type PurchaseLine = {
    * needs a `unit_price`, and its SKU need not exist as an item.
    */
   stock?: boolean | null;
-  /** The tax of the whole line. The order needs a `currency`. */
+  /**
+   * The tax of the whole line. The order needs a `currency`. Beside `tax_rate`, send it on all lines or on none:
+   * it is then kept, unless it is off by more than two coins plus half a coin for each unit.
+   */
   tax?: Decimal | null;
+  /**
+   * The line's rate of tax, as a percentage from 0 to 100 with up to four decimals. kassa computes the tax after
+   * all discounts, once for each rate. The order needs a `currency`, a rate on every line, and at most 16
+   * different rates.
+   */
+  tax_rate?: string | null;
   /** The price of one unit. The default is the item's price in the order's currency. */
   unit_price?: Decimal | null;
 };
@@ -638,6 +667,8 @@ export type PurchaseRow = {
   ship?: boolean | null;
   /** Whether the prices contain the lines' `tax`. By default the tax is added. */
   tax_included?: boolean | null;
+  /** A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. */
+  tax_region?: string | null;
   /** The part of the total that the wallet pays at once. Allowed only if `payment` is `external`. */
   wallet_amount?: Decimal | null;
 };
@@ -655,6 +686,11 @@ export type Refund = {
   settled_amount: Decimal;
   /** The tax that `amount` contains. */
   tax: Decimal;
+  /**
+   * The parts of `amount` and `tax` at each rate that has a part, from the highest rate down. It is empty for an
+   * order without rates, and after a void.
+   */
+  taxes: TaxByRate[];
   time: string;
   /** Whether the refund has cancelled units before they were shipped. */
   unshipped: boolean;
@@ -674,6 +710,15 @@ export type RefundLine = {
   sku?: string | null;
 };
 
+/** The money to refund at one of the order's rates. */
+export type RefundTax = {
+  amount: Decimal;
+  /** A rate of tax, as a percentage from 0 to 100. */
+  rate: string;
+  /** The tax that `amount` contains. By default kassa computes it. */
+  tax?: Decimal | null;
+};
+
 /** The void of a refund. The refund itself then shows amounts of 0, and its units stay refunded. */
 export type RefundVoid = {
   /** The refund's former amount, which can be refunded again. */
@@ -681,6 +726,8 @@ export type RefundVoid = {
   reason: string;
   /** The tax that `amount` contains. */
   tax: Decimal;
+  /** The refund's former `taxes`. */
+  taxes: TaxByRate[];
   time: string;
 };
 
@@ -824,6 +871,15 @@ export type StockAdjustmentWithId = {
   if_version?: number | null;
   /** The location whose units change. The default is the unnamed location. */
   location?: string | null;
+};
+
+/** The part of an order or a refund that has one rate of tax. */
+export type TaxByRate = {
+  /** The money at this rate, including its tax. */
+  amount: Decimal;
+  /** A percentage, without trailing zeros. */
+  rate: string;
+  tax: Decimal;
 };
 
 export type Tracking = {

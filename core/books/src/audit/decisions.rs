@@ -1,5 +1,6 @@
 //! Checks a new order's amounts, and that each later decision, such as a refund, fits the order's state at that time.
 
+use super::taxes;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Line, Order, OrderState, Progress, Refund, Shipment};
 use kassa_shop::ledger::{Decision, OrderEvent};
@@ -12,7 +13,7 @@ pub fn check_purchase(order: &Order) -> Result<(), String> {
     } else if order.wallet_part > order.total {
         Err(format!("the wallet pays {} of its total of {}", order.wallet_part, order.total))
     } else {
-        Ok(())
+        taxes::check_purchase(order)
     }
 }
 
@@ -119,6 +120,6 @@ pub fn check_bounds(order: &Order) -> Result<(), String> {
     {
         Err(format!("more units of line {line} are returned than were shipped"))
     } else {
-        Ok(())
+        taxes::check_refunds(order)
     }
 }

@@ -1,6 +1,7 @@
 //! Ledger entries, as statements, the feed and exports show them.
 
-use super::{AccountName, Listing, time};
+use super::{AccountName, Listing, TaxByRate, time};
+use crate::taxes::Turnover;
 use kassa_contract::event::EventKind;
 use kassa_contract::items::is_location;
 use kassa_contract::ledger::{AccountId, Balance};
@@ -96,6 +97,10 @@ pub struct Entry {
     pub refund_reference: Option<String>,
     /// For `order.shipment_tracked`: the tracking number.
     pub shipment_reference: Option<String>,
+    /// For a sale, a refund or a refund's void: the money and the tax at each rate. It is empty if the money has no rates.
+    pub taxes: Option<Vec<TaxByRate>>,
+    /// For a sale, a refund or a refund's void: the order's `tax_region`.
+    pub tax_region: Option<String>,
 }
 
 impl Entry {
@@ -199,6 +204,10 @@ impl Entry {
             Change::Decided(decision) => entry.show_decision(&posting.account, decision),
             Change::Moved { cause, .. } => entry.show_move(cause),
         };
+        if let Some(turnover) = Turnover::of(&posting.change) {
+            entry.taxes = Some(TaxByRate::list(&turnover.taxes));
+            entry.tax_region = turnover.region.map(ToString::to_string);
+        }
         Self { kind: kind.into(), ..entry }
     }
 

@@ -1,6 +1,6 @@
 //! Orders, with their lines, refunds and shipments.
 
-use super::{Decimal, time};
+use super::{Decimal, TaxByRate, time};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{self, Progress, Ref};
 use serde::Serialize;
@@ -69,6 +69,10 @@ pub struct Order {
     pub metadata: BTreeMap<String, String>,
     /// The shipments whose parcels never left. They are not in `shipments`.
     pub voided_shipments: Vec<VoidedShipment>,
+    /// The total and the tax at each rate, from the highest rate down. It is empty for an order without rates.
+    pub taxes: Vec<TaxByRate>,
+    /// The shop's label by which reports group the tax.
+    pub tax_region: Option<String>,
 }
 
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -96,6 +100,8 @@ pub struct OrderLine {
     pub shipped: u64,
     /// How many units were refunded with `unshipped`.
     pub cancelled: u64,
+    /// The rate of tax, as a percentage.
+    pub tax_rate: Option<String>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -124,6 +130,9 @@ pub struct Refund {
     /// The provider's id of a settled refund or of its dispute.
     pub reference: Option<String>,
     pub voided: Option<RefundVoid>,
+    /// The parts of `amount` and `tax` at each rate that has a part, from the highest rate down. It is empty for an order
+    /// without rates, and after a void.
+    pub taxes: Vec<TaxByRate>,
 }
 
 /// The void of a refund. The refund itself then shows amounts of 0, and its units stay refunded.
@@ -138,6 +147,8 @@ pub struct RefundVoid {
     /// The tax that `amount` contains.
     #[schema(format = "money")]
     pub tax: String,
+    /// The refund's former `taxes`.
+    pub taxes: Vec<TaxByRate>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -185,7 +196,9 @@ pub struct ShippedLine {
 
 impl From<orders::Order> for Order {
     fn from(order: orders::Order) -> Self {
-        let lines = order.lines.iter().zip(order.line_totals()).zip(order.progress());
+        let totals = order.line_totals();
+        let taxes = TaxByRate::list(&order.taxes_of(&totals));
+        let lines = order.lines.iter().zip(totals).zip(order.progress());
         let created_at = time(order.created_at);
         Self {
             r#ref: Some(Ref::of(&order.name).to_string()),
@@ -223,6 +236,8 @@ impl From<orders::Order> for Order {
             replaces: order.replaces.map(|id| id.0.into()),
             replaced_by: order.replaced_by.map(|id| id.0.into()),
             metadata: order.metadata,
+            taxes,
+            tax_region: order.tax_region.map(Into::into),
         }
     }
 }
@@ -246,6 +261,7 @@ impl OrderLine {
             limit: line.limit,
             shipped,
             cancelled,
+            tax_rate: line.tax_rate.map(|rate| rate.to_string()),
         }
     }
 }
@@ -272,7 +288,9 @@ impl Refund {
                 reason: void.reason.clone(),
                 amount: refund.amount.to_string(),
                 tax: refund.tax.to_string(),
+                taxes: TaxByRate::list(&refund.taxes),
             }),
+            taxes: TaxByRate::list(if refund.voided.is_some() { &[] } else { &refund.taxes }),
         }
     }
 }

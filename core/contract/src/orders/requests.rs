@@ -6,6 +6,7 @@ use crate::extensible;
 use crate::ids::{ItemId, OrderId};
 use crate::items::LocationId;
 use crate::money::Money;
+use crate::taxes::{AskedPart, TaxRate, TaxRegion};
 use serde::{Deserialize, Serialize};
 
 extensible! {
@@ -31,6 +32,12 @@ extensible! {
         /// An unpaid order of the same customer, whose held units this purchase takes over.
         pub replaces: Option<OrderId>,
     }
+    #[since(TAX_RATES)]
+    struct PurchaseAdded6 {
+        pub tax_region: Option<TaxRegion>,
+        /// Whether the lines give their taxes beside their rates. Otherwise kassa computes the tax of a line that has a rate.
+        pub has_own_taxes: bool,
+    }
 }
 
 extensible! {
@@ -52,6 +59,11 @@ extensible! {
         /// The most units of this SKU that the customer may buy. The customer's other held and paid orders count too,
         /// if they also set a limit for the SKU.
         pub limit: Option<u64>,
+    }
+    #[since(TAX_RATES)]
+    struct PurchaseLineAdded6 {
+        /// Either all lines have a rate, or none. Rates need a currency.
+        pub tax_rate: Option<TaxRate>,
     }
 }
 
@@ -120,6 +132,11 @@ extensible! {
         /// Refuses a new refund unless the order has this version.
         pub if_version: Option<u64>,
         pub actor: Option<Actor>,
+    }
+    #[since(TAX_RATES)]
+    struct RefundRequestAdded6 {
+        /// The rates to which the money goes. `amount` must be the sum of these parts.
+        pub taxes: Vec<AskedPart>,
     }
 }
 

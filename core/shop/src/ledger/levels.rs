@@ -37,7 +37,8 @@ fn of_event(event: &OrderEvent) -> Level {
         Captured { .. } | Released | Expired => Level::LEDGER,
         Refunded(refund) => refund.own_level(),
         Extended(_) | Replaced { .. } | Shipped(_) => Level::COMMERCE,
-        RefundVoided(_) | ShipmentVoided(_) | ShipmentTracked(_) => Level::CORRECTIONS,
+        RefundVoided(refund) => refund.own_level().max(Level::CORRECTIONS),
+        ShipmentVoided(_) | ShipmentTracked(_) => Level::CORRECTIONS,
     }
 }
 

@@ -26,7 +26,7 @@ pub use entry::{
     PostingAdded4, Sale,
 };
 pub use moves::{Move, MoveKind, Moves, Pool};
-pub use orders::{Decision, DecisionAdded, OrderEvent};
+pub use orders::{Decision, DecisionAdded, DecisionAdded6, OrderEvent};
 pub use reads::{ColdRead, PAGES_MAX, READ_BYTES_MAX, Read, list_records};
 pub use restore::import_account;
 

@@ -10,6 +10,7 @@ use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Order, OrderState, Payment, Refund, Shipment, UnitsByAccount};
 use kassa_contract::request::OrderId;
+use kassa_contract::taxes::{RatePart, TaxRegion};
 use serde::{Deserialize, Serialize};
 
 extensible! {
@@ -34,6 +35,12 @@ extensible! {
         /// When the hold was captured. `None` for other events, and for captures before cluster level 3, when orders
         /// had no field for that time.
         pub captured_at: Option<LedgerTime>,
+    }
+    #[since(TAX_RATES)]
+    struct DecisionAdded6 {
+        pub tax_region: Option<TaxRegion>,
+        /// The order's parts at each rate, if the event is its capture. A refund has its own parts.
+        pub taxes: Vec<RatePart>,
     }
 }
 
@@ -68,6 +75,7 @@ impl Decision {
     pub fn about(order: &Order, event: OrderEvent) -> Self {
         let Order { total, payment, currency, wallet_part, .. } = *order;
         let (version, tax) = (order.version + 1, order.tax());
+        let taxes = if matches!(event, OrderEvent::Captured { .. }) { order.taxes() } else { Vec::new() };
         Self {
             order: order.name.id.clone(),
             version,
@@ -78,6 +86,8 @@ impl Decision {
             tax,
             wallet_part,
             captured_at: None,
+            tax_region: order.tax_region.clone(),
+            taxes,
         }
     }
 

@@ -179,6 +179,7 @@ impl Payments {
             location: line.location.clone(),
             limit: line.limit,
             inherited: 0,
+            tax_rate: line.tax_rate,
         });
         let mut order = Order {
             state: OrderState::Paid,
@@ -193,6 +194,8 @@ impl Payments {
             metadata: purchase.metadata.clone(),
             wallet_part: purchase.wallet_part,
             replaces: purchase.replaces.clone(),
+            tax_region: purchase.tax_region.clone(),
+            has_own_taxes: purchase.has_own_taxes,
             ..self.tombstone(&purchase.name)
         };
         match &purchase.terms {
@@ -202,6 +205,10 @@ impl Payments {
                 let until = LedgerTime(now.0.saturating_add(1_000 * u64::from(*seconds)));
                 (order.state, order.expires_at) = (OrderState::Held, Some(until));
             }
+        }
+        if !order.has_own_taxes {
+            let taxes = order.computed_taxes();
+            order.lines.iter_mut().zip(taxes).for_each(|(line, tax)| line.tax = tax);
         }
         order.total = order.checked_total()?;
         if let Some(expected) = purchase.expected_total.filter(|expected| *expected != order.total) {

@@ -13,15 +13,18 @@ use kassa_contract::orders::{
 };
 use kassa_contract::pricing::bad_amount;
 use kassa_contract::request::Refusal;
+use kassa_contract::taxes::RatePart;
 use kassa_contract::v1::Declined;
 use kassa_protocols::tables::State;
 
 /// How a refund gets its tax if the request names none. Each rule has its own command, so that an old log entry keeps its result.
+///
+/// An order with rates has one rule under both commands. No such order exists while a pod of an older build is in the cluster.
 #[derive(Clone, Copy)]
 pub(super) enum TaxRule {
     /// Up to cluster level 3: an amount has the tax rate of the whole order, whichever lines it is for.
     ByOrder,
-    /// An amount has the tax rate of its lines, and each default tax is [fitted](Order::fit_tax) to what is left of the order.
+    /// An amount has the tax rate of its lines, and each default tax is [fitted](kassa_contract::pricing::Unrefunded::fit_tax) to what is left of the order.
     ByLines,
 }
 
@@ -60,7 +63,7 @@ impl Payments {
             return Err(Declined::TooManyRefunds.into());
         }
         let lines = refunded_lines(order, asked).map_err(|why| orders::declined(order, why))?;
-        let (amount, tax) = amount_and_tax(order, &lines, asked, rule)?;
+        let (amount, tax, taxes) = money_of(order, &lines, asked, rule)?;
         check_settlement(order, asked)?;
         let refund = Refund {
             id: asked.id.clone(),
@@ -75,6 +78,7 @@ impl Payments {
             settled: asked.settled,
             reference: asked.reference.clone(),
             voided: None,
+            taxes,
         };
         let (customer, credit) = (&order.name.customer, (order.currency, order.refunded_to_wallet(&refund)));
         User::kept(self.user(view, customer)).check_room(view, customer, credit, Income::Refund)?;
@@ -137,6 +141,39 @@ fn named_lines(order: &Order, asked: &RefundRequest) -> Result<Vec<(usize, Retur
     asked.lines.iter().map(check).collect()
 }
 
+/// A new refund's amount, its tax, and their parts at each rate.
+fn money_of(
+    order: &Order,
+    lines: &[(usize, Returned)],
+    asked: &RefundRequest,
+    rule: TaxRule,
+) -> Result<(Money, Money, Vec<RatePart>), Refusal> {
+    if order.has_rates() {
+        let amount = asked.amount.unwrap_or_else(|| order.value_of(lines).0);
+        // The parts of `taxes` are checked one by one, so that an error names the faulty part.
+        if asked.taxes.is_empty() {
+            check_amount(order, amount)?;
+        }
+        let taxes = order.split_refund(amount, lines, asked)?;
+        Ok((amount, taxes.iter().map(|part| part.tax).sum(), taxes))
+    } else if asked.taxes.is_empty() {
+        amount_and_tax(order, lines, asked, rule).map(|(amount, tax)| (amount, tax, Vec::new()))
+    } else {
+        Err(bad_amount("/taxes", "the order has no rates: send an `amount`, and its `tax` if you know that"))
+    }
+}
+
+fn check_amount(order: &Order, amount: Money) -> Result<(), Refusal> {
+    order.check_coins(amount).map_err(|why| bad_amount("/amount", why))?;
+    let left = order.unrefunded().amount;
+    if amount > left {
+        let why = format!("cannot refund {amount}: only {left} is left");
+        return Err(Declined::RefundExceedsOrder(why).into());
+    }
+    Ok(())
+}
+
+/// The amount and the tax of a refund of an order without rates.
 fn amount_and_tax(
     order: &Order,
     lines: &[(usize, Returned)],
@@ -147,17 +184,13 @@ fn amount_and_tax(
         let (value, tax) = order.value_of(lines);
         return Ok(match rule {
             TaxRule::ByOrder => (value, tax),
-            TaxRule::ByLines => (value, order.fit_tax(tax, value)),
+            TaxRule::ByLines => (value, order.unrefunded().fit_tax(tax, value)),
         });
     };
-    order.check_coins(amount).map_err(|why| bad_amount("/amount", why))?;
-    let (left, tax_left) = order.unrefunded();
-    if amount > left {
-        let why = format!("cannot refund {amount}: only {left} is left");
-        return Err(Declined::RefundExceedsOrder(why).into());
-    }
+    check_amount(order, amount)?;
     let Some(tax) = asked.tax else { return Ok((amount, default_tax(order, lines, amount, rule))) };
     order.check_coins(tax).map_err(|why| bad_amount("/tax", why))?;
+    let tax_left = order.unrefunded().tax;
     if tax > amount.min(tax_left) {
         let why =
             format!("cannot refund {tax} of tax: the refund is of {amount}, and {tax_left} of tax is left");
@@ -191,7 +224,7 @@ fn default_tax(order: &Order, lines: &[(usize, Returned)], amount: Money, rule: 
         TaxRule::ByOrder => order.tax_in(amount),
         TaxRule::ByLines => {
             let tax = order.tax_at_rate_of(lines, amount).unwrap_or_else(|| order.tax_in(amount));
-            order.fit_tax(tax, amount)
+            order.unrefunded().fit_tax(tax, amount)
         }
     }
 }

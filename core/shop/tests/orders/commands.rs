@@ -5,14 +5,14 @@
 //! | `item SKU` | `name=`, `price=`, `EUR=`, `GBP=`, `for_sale=`, `locations="A B"` |
 //! | `add ACCOUNT UNITS`, `count ACCOUNT UNITS` | `from=`, `id=`. An account is `SKU` or `SKU@LOCATION`. |
 //! | `deposit AMOUNT`, `fill ROOM` | `currency=`. `fill` brings the wallet to its bound minus `ROOM`. |
-//! | `buy ORDER LINE…` | `currency=`, `discount=`, `expected_total=`, `tax_included`, `ship`, `hold=SECONDS`, `wallet`, `wallet_amount=`, `replaces=`, `customer=` |
+//! | `buy ORDER LINE…` | `currency=`, `discount=`, `expected_total=`, `tax_included`, `own_taxes`, `ship`, `hold=SECONDS`, `wallet`, `wallet_amount=`, `replaces=`, `customer=` |
 //! | `reserve ORDER LINE…`, `decide` | The two halves of `buy`. |
 //! | `capture ORDER`, `release ORDER`, `extend ORDER TIME`, `wait_until TIME` | |
 //! | `ship ORDER LINE…` | `id=`, `reference=`, `if_version=` |
-//! | `refund ORDER LINE…` | `id=`, `amount=`, `tax=`, `unshipped`, `to_wallet`, `settled`, `reference=`, `if_version=` |
+//! | `refund ORDER LINE…` | `id=`, `amount=`, `tax=`, `taxes="RATE:AMOUNT[:TAX] …"`, `unshipped`, `to_wallet`, `settled`, `reference=`, `if_version=` |
 //! | `void_refund ORDER ID`, `void_shipment ORDER ID`, `track ORDER ID REFERENCE` | `if_version=` |
 //!
-//! A line of a purchase is `"QUANTITY ACCOUNT"`, with the options `price=`, `discount=`, `tax=`, `limit=` and `no_stock`. Any
+//! A line of a purchase is `"QUANTITY ACCOUNT"`, with the options `price=`, `discount=`, `tax=`, `rate=`, `limit=` and `no_stock`. Any
 //! other line is `"QUANTITY SKU"` or `"QUANTITY INDEX"`, in a refund with the option `no_restock`.
 //!
 //! `times=N` repeats a command under new ids. A command in parentheses prints nothing.
@@ -28,6 +28,7 @@ use kassa_contract::orders::{
     Returned, ShipmentRequest, Terms,
 };
 use kassa_contract::request::{ItemId, Refusal};
+use kassa_contract::taxes::{AskedPart, TaxRate};
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, WalletAdjustment};
 use kassa_protocols::ids::OpId;
 use kassa_shop::payment::Command;
@@ -170,6 +171,7 @@ fn purchase(words: &mut Words) -> Purchase {
         ship: words.flag("ship"),
         wallet_part: words.amount("wallet_amount"),
         replaces: words.option("replaces").map(Into::into),
+        has_own_taxes: words.flag("own_taxes"),
         lines: words.lines(|quantity, line| {
             let (sku, location) = line.account();
             PurchaseLine {
@@ -181,6 +183,7 @@ fn purchase(words: &mut Words) -> Purchase {
                 discount: line.amount("discount"),
                 tax: line.amount("tax"),
                 limit: line.option("limit").map(parse),
+                tax_rate: line.option("rate").map(rate),
             }
         }),
         ..Default::default()
@@ -203,9 +206,13 @@ fn decision(name: &str, id: String, now: LedgerTime, words: &mut Words) -> Comma
             }
         }
         "refund" => {
+            let taxes: Vec<_> =
+                words.option("taxes").unwrap_or_default().split_whitespace().map(part).collect();
+            let sum = (!taxes.is_empty()).then(|| taxes.iter().map(|it| it.amount).sum());
             let refund = RefundRequest {
                 id: id.into(),
-                amount: words.option("amount").map(money),
+                amount: words.option("amount").map(money).or(sum),
+                taxes,
                 tax: words.option("tax").map(money),
                 unshipped: words.flag("unshipped"),
                 to_wallet: words.flag("to_wallet"),
@@ -312,6 +319,16 @@ fn parse<T: FromStr>(word: impl AsRef<str>) -> T {
 
 fn money(word: String) -> Money {
     Money::parse(&word).unwrap_or_else(|why| panic!("`{word}` {why}"))
+}
+
+fn rate(word: String) -> TaxRate {
+    TaxRate::parse(&word).unwrap_or_else(|| panic!("`{word}` is no rate"))
+}
+
+/// Reads `RATE:AMOUNT` or `RATE:AMOUNT:TAX`.
+fn part(word: &str) -> AskedPart {
+    let mut words = Words(word.split(':').map(Into::into).collect());
+    AskedPart { rate: rate(words.first()), amount: money(words.first()), tax: words.0.pop().map(money) }
 }
 
 fn currency(code: impl AsRef<str>) -> Currency {

@@ -7,12 +7,14 @@
 //! - [`commands`] is the language of the scripts, and [`show`] prints their results.
 //! - [`shop`] connects one payment shard to one stock shard, and [`conservation`] has the checks.
 //! - [`properties`] plays random scripts, and [`refund_tax`] plays the cases that the office shares.
+//! - [`rates`] compares random orders with rates, and their refunds, with a model in exact fractions.
 //! - [`corrections`] and [`staff`] check what scripts do not show: sums, indexes, actors and levels.
 
 mod commands;
 mod conservation;
 mod corrections;
 mod properties;
+mod rates;
 mod refund_tax;
 mod shop;
 mod show;
@@ -38,6 +40,7 @@ scripts!(
     basket_to_door,
     currencies,
     discounts_and_tax,
+    tax_rates,
     shipping,
     extending,
     replacing,

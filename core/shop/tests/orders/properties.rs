@@ -4,6 +4,7 @@ use crate::commands::{decimals, play};
 use crate::shop::Shop;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Fingerprint, Order, OrderName, Purchase, PurchaseLine, Terms};
+use kassa_contract::pricing::Unrefunded;
 use proptest::prelude::*;
 use proptest::test_runner::TestRng;
 
@@ -107,7 +108,7 @@ fn refund_something(shop: &mut Shop, dice: &mut Dice, order: &Order) {
         request += " unshipped";
     }
     if request.is_empty() || dice.pick(&[false, true]) {
-        let left = order.coin().expect("the order has a currency").count(order.unrefunded().0);
+        let left = order.coin().expect("the order has a currency").count(order.unrefunded().amount);
         let coins = dice.up_to(left.try_into().expect("a total has fewer than 10^19 coins"));
         request += &format!(" amount={coins}e-{}", order.decimals);
     }
@@ -191,7 +192,7 @@ proptest! {
             for _ in 0..8 {
                 refund_something(&mut shop, &mut dice, &order);
                 order = shop.orders().remove(0);
-                let (Some(refund), (left, tax_left)) = (order.refunds.last(), order.unrefunded()) else { continue };
+                let (Some(refund), Unrefunded { amount: left, tax: tax_left }) = (order.refunds.last(), order.unrefunded()) else { continue };
                 assert!(tax_left <= left, "tax would be left after the whole total is refunded");
                 assert!(refund.tax <= refund.amount && order.check_coins(refund.tax).is_ok());
                 assert!(order.refunds.iter().map(|it| it.tax).sum::<Money>() <= order.tax());

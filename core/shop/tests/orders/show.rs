@@ -5,6 +5,7 @@ use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Order, Payment, Refund};
 use kassa_contract::request::Refusal;
+use kassa_contract::taxes::RatePart;
 use kassa_contract::v1::Declined;
 
 /// One line for each order, refund, voided or tracked shipment, balance and stock account. A command prints the lines
@@ -74,6 +75,7 @@ fn summary(order: &Order) -> String {
     }
     let mut parts = vec![state, total];
     parts.extend(unless_zero("tax", order.tax()));
+    parts.extend(order.taxes().iter().map(rate_part));
     parts.extend(unless_zero("from the wallet", order.wallet_part));
     parts.extend(order.replaced_by.as_ref().map(|id| format!("replaced by {id}")));
     parts.extend(order.fulfilment().map(|it| format!("fulfilment {}", <&str>::from(it))));
@@ -83,6 +85,7 @@ fn summary(order: &Order) -> String {
 fn refund(order: &Order, refund: &Refund, number: u32) -> String {
     let mut parts = vec![money(refund.amount, order.currency)];
     parts.extend(unless_zero("tax", refund.tax));
+    parts.extend(refund.taxes.iter().map(rate_part));
     if order.payment == Some(Payment::External) && refund.wallet_part > Money::ZERO {
         parts.push(format!(
             "by the provider {}, to the wallet {}",
@@ -94,6 +97,10 @@ fn refund(order: &Order, refund: &Refund, number: u32) -> String {
     parts.extend(refund.reference.clone());
     parts.extend(refund.voided.as_ref().map(|_| "voided".to_owned()));
     format!("refund {number} of {}: {}", order.name.id, parts.join(", "))
+}
+
+fn rate_part(RatePart { rate, amount, tax }: &RatePart) -> String {
+    format!("{amount} with {tax} at {rate} %")
 }
 
 fn money(amount: Money, currency: Option<Currency>) -> String {

@@ -79,9 +79,16 @@ pub trait Body: DeserializeOwned + ToSchema {
         false
     }
 
+    /// Likewise for cluster level 6.
+    fn needs_level_6(&self) -> bool {
+        false
+    }
+
     /// The lowest cluster level that accepts the body.
     fn level(&self) -> Level {
-        if self.needs_level_4() {
+        if self.needs_level_6() {
+            Level::TAX_RATES
+        } else if self.needs_level_4() {
             Level::CORRECTIONS
         } else if self.needs_level_3() {
             Level::COMMERCE

@@ -8,6 +8,7 @@ use kassa_contract::ledger::{AccountId, LedgerTime};
 use kassa_contract::money::{Money, MoneyError};
 use kassa_contract::orders::Payment;
 use kassa_contract::request::{ItemId, UNITS_MAX};
+use kassa_contract::taxes::{REGION_BYTES_MAX, TaxRate, TaxRegion};
 use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -93,6 +94,7 @@ macro_rules! fields {
 const UNITS: i64 = UNITS_MAX.cast_signed();
 const HOLD_SECONDS_MAX: i64 = kassa_contract::orders::HOLD_SECONDS_MAX as i64;
 const AMOUNT: &str = "an amount in quotes, such as \"7.25\"";
+const RATE: &str = "a percentage in quotes from \"0\" to \"100\", with up to four decimals, such as \"5.5\"";
 const TIME: &str = "a time with its zone, as in RFC 3339, such as \"2026-03-01T09:30:00Z\"";
 
 fields! {
@@ -111,6 +113,9 @@ fields! {
     Time(LedgerTime): Text { allowed: TIME, parse: time }, text().format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)));
     /// The only value of a refund's `to`.
     ToWallet(bool): Text { allowed: "\"wallet\"", parse: to_wallet }, text().enum_values(Some(["wallet"]));
+    Rate(TaxRate): Text { allowed: RATE, parse: rate }, text().pattern(Some(r"^[0-9]{1,3}(\.[0-9]{1,4})?$")).examples(["19"])
+        .description(Some("A rate of tax, as a percentage from 0 to 100."));
+    Region(TaxRegion): Text { allowed: "a label in quotes", parse: region }, text().min_length(Some(1)).max_length(Some(REGION_BYTES_MAX));
     Quantity(u64): Whole(1, UNITS), whole(1, UNITS);
     Count(u64): Whole(0, UNITS), whole(0, UNITS);
     Delta(i64): Whole(-UNITS, UNITS), whole(-UNITS, UNITS);
@@ -144,6 +149,20 @@ fn time(text: &str) -> Result<LedgerTime, String> {
 fn to_wallet(text: &str) -> Result<bool, String> {
     let wrong = || format!("a refund cannot go to \"{}\": send \"wallet\", or leave this out", shorten(text));
     (text == "wallet").then_some(true).ok_or_else(wrong)
+}
+
+fn rate(text: &str) -> Result<TaxRate, String> {
+    TaxRate::parse(text).ok_or_else(|| format!("\"{}\" is no rate: send {RATE}", shorten(text)))
+}
+
+fn region(text: &str) -> Result<TaxRegion, String> {
+    if !(1..=REGION_BYTES_MAX).contains(&text.len()) {
+        Err(format!("the label has {} bytes: send 1 to {REGION_BYTES_MAX}, or leave this out", text.len()))
+    } else if text.chars().any(char::is_control) {
+        Err("the label has a control character: send a label without one".to_owned())
+    } else {
+        Ok(text.into())
+    }
 }
 
 fn note(text: &str) -> Result<String, String> {

@@ -57,6 +57,7 @@ impl Shop {
             tax: money("3.8"),
             location: "north".into(),
             limit: Some(5),
+            tax_rate: None,
         };
         let unit_price = Some(money("4.95"));
         let postage = PurchaseLine { sku: "post".into(), quantity: 1, unit_price, ..Default::default() };

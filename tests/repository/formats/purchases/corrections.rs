@@ -88,7 +88,7 @@ impl Shop {
         }
     }
 
-    fn correct(&mut self, order: &Locator, id: &str, correction: Correction) {
+    pub(super) fn correct(&mut self, order: &Locator, id: &str, correction: Correction) {
         let request = CorrectionRequest { id: id.into(), correction, if_version: None, actor: Some(CLERK) };
         self.decide(Command::Correct { order: order.clone(), request: request.into() });
     }

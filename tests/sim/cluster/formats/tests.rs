@@ -34,6 +34,7 @@ fn requests_and_refusals_have_their_levels() {
     assert_eq!(level_of(&Op::Ledger(Shard::CLUSTER, LedgerOp::Voids(Vec::new()))), 4);
     assert_eq!(level_of(&CallKind::Cluster(cluster::Command::Zone { pod: PodId(0), zone: None })), 4);
     assert_eq!(level_of(&Op::Lookup(Module::Stock, [].into())), 5);
+    assert_eq!(of_purchase(Purchase { tax_region: Some("FR".into()), ..Purchase::default() }), 6);
 
     let refusals = [Declined::StockBehind, Declined::TooManyLocations, Declined::RefundNotFound];
     assert_eq!(refusals.map(|why| level_of(&Outcome::Refused(why.into()))), [2, 3, 4]);
@@ -55,6 +56,10 @@ fn entries_in_a_page_have_their_levels() {
     assert_eq!(of_event(OrderEvent::Extended(LedgerTime(2))), 3);
     assert_eq!(of_event(OrderEvent::Refunded(Refund { settled: true, ..Refund::default() })), 4);
     assert_eq!(of_event(OrderEvent::ShipmentVoided(Shipment::default())), 4);
+    assert_eq!(
+        of_event(OrderEvent::Refunded(Refund { taxes: vec![Default::default()], ..Refund::default() })),
+        6
+    );
 
     assert_eq!(of_change(Change::Placed(Order { ship: true, ..Order::default() }.into())), 3);
     assert_eq!(of_change(Change::Listed(Box::default())), 3);

@@ -7,6 +7,7 @@
 mod commerce;
 mod corrections;
 mod learn;
+mod rates;
 mod v1;
 
 use super::shop::{BASE, Key, MADE_ITEMS_MAX, Record, Shop};
@@ -82,6 +83,7 @@ pub struct Workload {
     commerce: Option<commerce::Commerce>,
     /// Whether clients may use the writes of cluster level 4.
     has_corrections: bool,
+    has_rates: bool,
 }
 
 impl Workload {
@@ -103,6 +105,7 @@ impl Workload {
             is_v1_open: false,
             commerce: None,
             has_corrections: false,
+            has_rates: false,
         };
         workload.plan_reload();
         let items = plan.items.min(MADE_ITEMS_MAX);

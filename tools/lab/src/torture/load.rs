@@ -178,6 +178,9 @@ impl Load {
             if self.level.get() >= Level::CORRECTIONS {
                 workload.open_corrections(rng);
             }
+            if self.level.get() >= Level::TAX_RATES {
+                workload.open_rates();
+            }
         }
         let client = |slot| self.client(&scene, slot);
         tokio::join!(client(0), client(1), client(2), client(3));

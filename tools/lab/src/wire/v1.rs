@@ -146,6 +146,7 @@ fn of_purchase(it: &Purchase) -> Value {
             "tax": text(unless_default(&line.tax)),
             "location": unless_default(&line.location),
             "limit": line.limit,
+            "tax_rate": text(line.tax_rate),
         });
         with(json!({"sku": line.sku, "quantity": line.quantity, "stock": line.stock}), fields)
     });
@@ -163,14 +164,22 @@ fn of_purchase(it: &Purchase) -> Value {
         "metadata": unless_default(&it.metadata),
         "wallet_amount": text(unless_default(&it.wallet_part)),
         "replaces": it.replaces,
+        "tax_region": it.tax_region,
     });
     with(terms, fields)
 }
 
 fn of_refund(it: &RefundRequest) -> Value {
     let lines = of_lines(&it.lines, |it| json!({"quantity": it.quantity, "restock": it.restock}));
+    let taxes = it.taxes.iter().map(|part| {
+        with(
+            json!({"rate": part.rate.to_string(), "amount": part.amount.to_string()}),
+            json!({"tax": text(part.tax)}),
+        )
+    });
     let fields = json!({
         "tax": text(it.tax),
+        "taxes": (!it.taxes.is_empty()).then(|| taxes.collect::<Value>()),
         "unshipped": unless_default(&it.unshipped),
         "to": it.to_wallet.then_some("wallet"),
         "settled": unless_default(&it.settled),

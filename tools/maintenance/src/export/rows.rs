@@ -1,7 +1,7 @@
 //! Turns accounts, orders and entries into the rows of a CSV file.
 
 use super::output::{Csv, Rows};
-use kassa_books::export::EntryRow;
+use kassa_books::export::{EntryRow, TaxRow};
 use kassa_books::shapes::{ItemOrCustomer, Order};
 use kassa_client::csv::id_check;
 use kassa_contract::money::Money;
@@ -77,6 +77,8 @@ pub const ENTRIES: &[&str] = &[
     "actor",
     "shipment_reference",
 ];
+pub const TAXES: &[&str] =
+    &["time", "customer", "order", "kind", "currency", "tax_region", "rate", "net", "tax"];
 
 impl Rows for ItemOrCustomer {
     fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
@@ -185,5 +187,13 @@ impl Rows for EntryRow {
             .text(entry.actor.as_deref())
             .text(entry.shipment_reference.as_deref())
             .end_row()
+    }
+}
+
+impl Rows for TaxRow<'_> {
+    fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
+        csv.plain(self.time).text(self.customer).text(self.order).plain(self.kind);
+        csv.plain(self.currency).text(self.tax_region).plain(self.rate.as_deref());
+        csv.plain(&*self.net).plain(&*self.tax).end_row()
     }
 }

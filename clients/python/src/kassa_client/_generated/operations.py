@@ -113,6 +113,7 @@ class Operations(Transport):
         replaces: str | None = None,
         ship: bool | None = None,
         tax_included: bool | None = None,
+        tax_region: str | None = None,
         wallet_amount: Decimal | str | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
@@ -136,6 +137,8 @@ class Operations(Transport):
             ship: Whether paid units stay on hand, as `committed`, until they are shipped. By default they leave
                 with the sale.
             tax_included: Whether the prices contain the lines' `tax`. By default the tax is added.
+            tax_region: A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a
+                `tax_rate`.
             wallet_amount: The part of the total that the wallet pays at once. Allowed only if `payment` is
                 `external`.
         """
@@ -156,6 +159,7 @@ class Operations(Transport):
                     "replaces": replaces,
                     "ship": ship,
                     "tax_included": tax_included,
+                    "tax_region": tax_region,
                     "wallet_amount": wallet_amount,
                 },
                 idempotency_key=idempotency_key,
@@ -208,6 +212,7 @@ class Operations(Transport):
         reference: str | None = None,
         settled: bool | None = None,
         tax: Decimal | str | None = None,
+        taxes: Sequence[types.RefundTax] | None = None,
         to: str | None = None,
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
@@ -224,11 +229,14 @@ class Operations(Transport):
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
-            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`,
-                and cannot go with `to`.
+            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`
+                or `taxes`, and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
-                rest of the order.
+                rest of the order. An order with several rates takes `taxes` instead.
+            taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
+                `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
+                or else to all rates.
             to: `wallet` makes the whole refund store credit. By default the provider pays back first, and the
                 wallet gets the rest.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
@@ -247,6 +255,7 @@ class Operations(Transport):
                     "reference": reference,
                     "settled": settled,
                     "tax": tax,
+                    "taxes": taxes,
                     "to": to,
                     "unshipped": unshipped,
                 },
@@ -635,6 +644,7 @@ class Operations(Transport):
         reference: str | None = None,
         settled: bool | None = None,
         tax: Decimal | str | None = None,
+        taxes: Sequence[types.RefundTax] | None = None,
         to: str | None = None,
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
@@ -651,11 +661,14 @@ class Operations(Transport):
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
-            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`,
-                and cannot go with `to`.
+            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`
+                or `taxes`, and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
-                rest of the order.
+                rest of the order. An order with several rates takes `taxes` instead.
+            taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
+                `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
+                or else to all rates.
             to: `wallet` makes the whole refund store credit. By default the provider pays back first, and the
                 wallet gets the rest.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
@@ -674,6 +687,7 @@ class Operations(Transport):
                     "reference": reference,
                     "settled": settled,
                     "tax": tax,
+                    "taxes": taxes,
                     "to": to,
                     "unshipped": unshipped,
                 },
@@ -899,6 +913,7 @@ class AsyncOperations(AsyncTransport):
         replaces: str | None = None,
         ship: bool | None = None,
         tax_included: bool | None = None,
+        tax_region: str | None = None,
         wallet_amount: Decimal | str | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
@@ -922,6 +937,8 @@ class AsyncOperations(AsyncTransport):
             ship: Whether paid units stay on hand, as `committed`, until they are shipped. By default they leave
                 with the sale.
             tax_included: Whether the prices contain the lines' `tax`. By default the tax is added.
+            tax_region: A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a
+                `tax_rate`.
             wallet_amount: The part of the total that the wallet pays at once. Allowed only if `payment` is
                 `external`.
         """
@@ -942,6 +959,7 @@ class AsyncOperations(AsyncTransport):
                     "replaces": replaces,
                     "ship": ship,
                     "tax_included": tax_included,
+                    "tax_region": tax_region,
                     "wallet_amount": wallet_amount,
                 },
                 idempotency_key=idempotency_key,
@@ -994,6 +1012,7 @@ class AsyncOperations(AsyncTransport):
         reference: str | None = None,
         settled: bool | None = None,
         tax: Decimal | str | None = None,
+        taxes: Sequence[types.RefundTax] | None = None,
         to: str | None = None,
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
@@ -1010,11 +1029,14 @@ class AsyncOperations(AsyncTransport):
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
-            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`,
-                and cannot go with `to`.
+            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`
+                or `taxes`, and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
-                rest of the order.
+                rest of the order. An order with several rates takes `taxes` instead.
+            taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
+                `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
+                or else to all rates.
             to: `wallet` makes the whole refund store credit. By default the provider pays back first, and the
                 wallet gets the rest.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
@@ -1033,6 +1055,7 @@ class AsyncOperations(AsyncTransport):
                     "reference": reference,
                     "settled": settled,
                     "tax": tax,
+                    "taxes": taxes,
                     "to": to,
                     "unshipped": unshipped,
                 },
@@ -1423,6 +1446,7 @@ class AsyncOperations(AsyncTransport):
         reference: str | None = None,
         settled: bool | None = None,
         tax: Decimal | str | None = None,
+        taxes: Sequence[types.RefundTax] | None = None,
         to: str | None = None,
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
@@ -1439,11 +1463,14 @@ class AsyncOperations(AsyncTransport):
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
-            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`,
-                and cannot go with `to`.
+            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`
+                or `taxes`, and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
-                rest of the order.
+                rest of the order. An order with several rates takes `taxes` instead.
+            taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
+                `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
+                or else to all rates.
             to: `wallet` makes the whole refund store credit. By default the provider pays back first, and the
                 wallet gets the rest.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
@@ -1462,6 +1489,7 @@ class AsyncOperations(AsyncTransport):
                     "reference": reference,
                     "settled": settled,
                     "tax": tax,
+                    "taxes": taxes,
                     "to": to,
                     "unshipped": unshipped,
                 },

@@ -28,6 +28,7 @@ __all__ = [
     "PurchaseRow",
     "Refund",
     "RefundLine",
+    "RefundTax",
     "RefundVoid",
     "RefundedLine",
     "RefusedCustomer",
@@ -40,6 +41,7 @@ __all__ = [
     "ShipmentVoid",
     "ShippedLine",
     "StockAdjustmentWithId",
+    "TaxByRate",
     "VoidedShipment",
     "WalletAdjustmentWithId",
 ]
@@ -127,6 +129,11 @@ class Entry:
     """The id of a shipment. """
     shipment_reference: str | None
     """For `order.shipment_tracked`: the tracking number. """
+    tax_region: str | None
+    """For a sale, a refund or a refund's void: the order's `tax_region`. """
+    taxes: list[TaxByRate] | None
+    """For a sale, a refund or a refund's void: the money and the tax at each rate. It is empty if the money has no
+    rates. """
     time: datetime
     version: int | None
     """The account's version after this entry, which is one more than in the account's previous entry. """
@@ -272,6 +279,10 @@ class Order:
     tax: Decimal
     """The sum of the lines' taxes. """
     tax_included: bool
+    tax_region: str | None
+    """The shop's label by which reports group the tax. """
+    taxes: list[TaxByRate]
+    """The total and the tax at each rate, from the highest rate down. It is empty for an order without rates. """
     total: Decimal
     """The sum of the lines, less all discounts, plus the tax unless `tax_included`. """
     version: int
@@ -299,6 +310,8 @@ class OrderLine:
     sku: str
     stock: bool
     tax: Decimal
+    tax_rate: str | None
+    """The rate of tax, as a percentage. """
     total: Decimal
     """What the line costs, after its share of the order's discount. An order without a currency does not divide
     its discount among its lines, so their totals can add up to more than the order's total. """
@@ -355,7 +368,12 @@ class PurchaseLine(TypedDict):
     """Whether the line takes units from stock, as it does by default. Send `false` for postage or a fee. Such a
     line needs a `unit_price`, and its SKU need not exist as an item. """
     tax: NotRequired[Decimal | str | None]
-    """The tax of the whole line. The order needs a `currency`. """
+    """The tax of the whole line. The order needs a `currency`. Beside `tax_rate`, send it on all lines or on none:
+    it is then kept, unless it is off by more than two coins plus half a coin for each unit. """
+    tax_rate: NotRequired[str | None]
+    """The line's rate of tax, as a percentage from 0 to 100 with up to four decimals. kassa computes the tax after
+    all discounts, once for each rate. The order needs a `currency`, a rate on every line, and at most 16
+    different rates. """
     unit_price: NotRequired[Decimal | str | None]
     """The price of one unit. The default is the item's price in the order's currency. """
 
@@ -390,6 +408,8 @@ class PurchaseRow(TypedDict):
     sale. """
     tax_included: NotRequired[bool | None]
     """Whether the prices contain the lines' `tax`. By default the tax is added. """
+    tax_region: NotRequired[str | None]
+    """A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. """
     wallet_amount: NotRequired[Decimal | str | None]
     """The part of the total that the wallet pays at once. Allowed only if `payment` is `external`. """
 
@@ -408,6 +428,9 @@ class Refund:
     """The part of `amount` that the provider had already given back, as for a chargeback. Do not pay it again. """
     tax: Decimal
     """The tax that `amount` contains. """
+    taxes: list[TaxByRate]
+    """The parts of `amount` and `tax` at each rate that has a part, from the highest rate down. It is empty for an
+    order without rates, and after a void. """
     time: datetime
     unshipped: bool
     """Whether the refund has cancelled units before they were shipped. """
@@ -428,6 +451,16 @@ class RefundLine(TypedDict):
     """The SKU of the line to refund. The order must have exactly one line with this SKU. """
 
 
+class RefundTax(TypedDict):
+    """The money to refund at one of the order's rates."""
+
+    amount: Decimal | str
+    rate: str
+    """A rate of tax, as a percentage from 0 to 100. """
+    tax: NotRequired[Decimal | str | None]
+    """The tax that `amount` contains. By default kassa computes it. """
+
+
 @dataclass(frozen=True, kw_only=True)
 class RefundVoid:
     """The void of a refund. The refund itself then shows amounts of 0, and its units stay refunded."""
@@ -437,6 +470,8 @@ class RefundVoid:
     reason: str
     tax: Decimal
     """The tax that `amount` contains. """
+    taxes: list[TaxByRate]
+    """The refund's former `taxes`. """
     time: datetime
 
 
@@ -559,6 +594,17 @@ StockAdjustmentWithId = TypedDict(
         "location": NotRequired[str | None],
     },
 )
+
+
+@dataclass(frozen=True, kw_only=True)
+class TaxByRate:
+    """The part of an order or a refund that has one rate of tax."""
+
+    amount: Decimal
+    """The money at this rate, including its tax. """
+    rate: str
+    """A percentage, without trailing zeros. """
+    tax: Decimal
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -3,12 +3,13 @@
 use super::Body;
 use crate::problem::Problem;
 use crate::v1::containers::List;
-use crate::v1::fields::{Amount, Count, Id, Note, Quantity, Time, ToWallet, bad_body};
+use crate::v1::fields::{Amount, Count, Id, Note, Quantity, Rate, Time, ToWallet, bad_body};
 use kassa_contract::ledger::AccountId;
 use kassa_contract::orders::{
     LineName, REFUNDED_LINES_MAX, RefundRequest, Returned, SHIPPED_LINES_MAX, ShipmentRequest,
 };
 use kassa_contract::request::ItemId;
+use kassa_contract::taxes::{AskedPart, RATES_MAX};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -38,7 +39,7 @@ impl Body for Extension {
     }
 }
 
-/// A refund of all or part of an order. Send at least one of `lines`, `amount` and `unshipped`.
+/// A refund of all or part of an order. Send at least one of `lines`, `amount`, `taxes` and `unshipped`.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = NewRefund, examples(json!({"lines": [{"line": 0, "quantity": 1, "restock": true}], "reason": "broken"})))]
@@ -54,16 +55,21 @@ pub struct Refund {
     #[schema(inline)]
     reason: Note,
     /// The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate of the refunded
-    /// lines. Without lines, and below cluster level 4, the amount has the tax rate of the rest of the order.
+    /// lines. Without lines, and below cluster level 4, the amount has the tax rate of the rest of the order. An order
+    /// with several rates takes `taxes` instead.
     #[schema(inline)]
     tax: Option<Amount>,
+    /// For an order with rates: the money to refund at each rate. This counts as an `amount`, and an `amount` beside it must be
+    /// its sum. By default, the money goes to the rates of the refunded units, or else to all rates.
+    #[schema(value_type = Option<Vec<RefundTax>>, min_items = 1, max_items = 16)]
+    taxes: Option<List<RefundTax, RATES_MAX>>,
     /// Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and if nothing has been shipped,
     /// also the lines without stock.
     unshipped: Option<bool>,
     /// `wallet` makes the whole refund store credit. By default the provider pays back first, and the wallet gets the rest.
     #[schema(value_type = Option<String>, pattern = "^wallet$")]
     to: Option<ToWallet>,
-    /// Records money that the provider has already given back, as for a chargeback. It needs `amount`, and cannot go with `to`.
+    /// Records money that the provider has already given back, as for a chargeback. It needs `amount` or `taxes`, and cannot go with `to`.
     settled: Option<bool>,
     /// With `settled`: the provider's id of the refund or of the dispute.
     #[schema(value_type = Option<String>, max_length = 256)]
@@ -89,6 +95,19 @@ pub struct RefundLine {
     restock: Option<bool>,
 }
 
+/// The money to refund at one of the order's rates.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RefundTax {
+    #[schema(inline)]
+    rate: Rate,
+    #[schema(inline)]
+    amount: Amount,
+    /// The tax that `amount` contains. By default kassa computes it.
+    #[schema(inline)]
+    tax: Option<Amount>,
+}
+
 impl Body for Refund {
     fn needs_level_3(&self) -> bool {
         self.tax.is_some() || self.unshipped.is_some() || self.to.is_some()
@@ -97,12 +116,21 @@ impl Body for Refund {
     fn needs_level_4(&self) -> bool {
         self.settled.is_some() || self.reference.is_some() || self.if_version.is_some()
     }
+
+    fn needs_level_6(&self) -> bool {
+        self.taxes.is_some()
+    }
 }
 
 impl Refund {
     pub fn check(self, id: AccountId) -> Result<RefundRequest, Problem> {
         let (unshipped, settled) = (self.unshipped.unwrap_or_default(), self.settled.unwrap_or_default());
-        if settled && self.amount.is_none() {
+        let part =
+            |it: RefundTax| AskedPart { rate: it.rate.0, amount: it.amount.0, tax: it.tax.map(|it| it.0) };
+        let taxes: Vec<_> = self.taxes.into_iter().flat_map(|it| it.0).map(part).collect();
+        let sum_of_taxes = (!taxes.is_empty()).then(|| taxes.iter().map(|it| it.amount).sum());
+        let amount = self.amount.map(|it| it.0).or(sum_of_taxes);
+        if settled && amount.is_none() {
             return Err(bad_body(
                 "/amount",
                 "a settled refund has no default: send what the provider gave back",
@@ -111,9 +139,14 @@ impl Refund {
             return Err(bad_body("/to", "the provider has already paid a settled refund: leave this out"));
         } else if !settled && self.reference.is_some() {
             return Err(bad_body("/reference", "only a refund with `\"settled\": true` takes a reference"));
-        } else if self.tax.is_some() && self.amount.is_none() {
+        } else if self.tax.is_some() && !taxes.is_empty() {
+            return Err(bad_body(
+                "/tax",
+                "each part of `taxes` has its own tax: send it there, and leave this out",
+            ));
+        } else if self.tax.is_some() && amount.is_none() {
             return Err(bad_body("/tax", "it is a part of `amount`: send that too, or leave this out"));
-        } else if self.lines.is_none() && self.amount.is_none() && !unshipped {
+        } else if self.lines.is_none() && amount.is_none() && !unshipped {
             return Err(bad_body("", "it has neither `lines` nor `amount`: send one of them, or both"));
         }
         let line = |(index, it): (usize, RefundLine)| {
@@ -125,7 +158,7 @@ impl Refund {
         Ok(RefundRequest {
             id,
             lines,
-            amount: self.amount.map(|it| it.0),
+            amount,
             reason: self.reason.0,
             tax: self.tax.map(|it| it.0),
             unshipped,
@@ -134,6 +167,7 @@ impl Refund {
             reference: self.reference.map(|it| it.0),
             if_version: self.if_version.map(|it| it.0),
             actor: None,
+            taxes,
         })
     }
 }

@@ -5,12 +5,13 @@ use super::{Body, Bulk, check_unique};
 use crate::problem::Problem;
 use crate::v1::containers::{List, Pairs};
 use crate::v1::currencies::IsoCurrency;
-use crate::v1::fields::{Amount, HoldSeconds, Id, Note, PaidBy, Quantity, bad_body};
+use crate::v1::fields::{Amount, HoldSeconds, Id, Note, PaidBy, Quantity, Rate, Region, bad_body};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     self, LINES_MAX, METADATA_BYTES_MAX, METADATA_PAIRS_MAX, OrderName, Payment, Terms,
 };
 use kassa_contract::request::{ItemId, OrderId, UserId};
+use kassa_contract::taxes::RATES_MAX;
 use kassa_contract::v1::{BULK_LINES_MAX, ROWS_MAX, V1Op};
 use serde::Deserialize;
 use std::fmt::Display;
@@ -37,6 +38,9 @@ with_row! {
         /// The payment provider's id of the payment. Allowed only if `payment` is `external` and `hold_seconds` is absent.
         #[schema(value_type = Option<String>, max_length = 256)]
         reference: Option<Note>,
+        /// A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`.
+        #[schema(value_type = Option<String>, min_length = 1, max_length = 32)]
+        tax_region: Option<Region>,
     }
     level 3 {
         /// The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a whole number of the
@@ -81,9 +85,14 @@ pub struct PurchaseLine {
     /// An amount that is subtracted from the whole line. The order needs a `currency`.
     #[schema(inline)]
     discount: Option<Amount>,
-    /// The tax of the whole line. The order needs a `currency`.
+    /// The tax of the whole line. The order needs a `currency`. Beside `tax_rate`, send it on all lines or on none: it is then
+    /// kept, unless it is off by more than two coins plus half a coin for each unit.
     #[schema(inline)]
     tax: Option<Amount>,
+    /// The line's rate of tax, as a percentage from 0 to 100 with up to four decimals. kassa computes the tax after all
+    /// discounts, once for each rate. The order needs a `currency`, a rate on every line, and at most 16 different rates.
+    #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,3}(\.[0-9]{1,4})?$")]
+    tax_rate: Option<Rate>,
     /// Where the units are taken. The default is the item's unnamed location.
     #[schema(inline)]
     location: Option<Id>,
@@ -97,6 +106,10 @@ impl Body for Purchase {
 
     fn needs_level_3(&self) -> bool {
         self.has_field_of_level_3() || self.lines.0.iter().any(PurchaseLine::has_field_of_level_3)
+    }
+
+    fn needs_level_6(&self) -> bool {
+        self.tax_region.is_some() || has_rate(&self.lines.0)
     }
 }
 
@@ -124,6 +137,13 @@ impl Purchase {
                 return bad("reference", "a hold is not paid yet: send the reference with its capture");
             }
         };
+        let has_rates = has_rate(&self.lines.0);
+        if has_rates {
+            check_rates(&self.lines.0, self.currency, &at)?;
+        } else if self.tax_region.is_some() {
+            return bad("tax_region", "it needs rates: send a `tax_rate` on each line, or leave this out");
+        }
+        let has_own_taxes = has_rates && self.lines.0[0].tax.is_some();
         let mut lines = Vec::with_capacity(self.lines.0.len());
         for (index, line) in self.lines.0.into_iter().enumerate() {
             lines.push(line.check(self.currency, format_args!("{at}/lines/{index}"))?);
@@ -144,6 +164,8 @@ impl Purchase {
             metadata: self.metadata.map(|it| it.0).unwrap_or_default(),
             wallet_part: or_zero(self.wallet_amount),
             replaces: self.replaces.map(|it| OrderId(it.0)),
+            tax_region: self.tax_region.map(|it| it.0),
+            has_own_taxes,
         };
         if let Some(currency) = self.currency {
             currency.check_coins(purchase.discount, format_args!("{at}/discount"))?;
@@ -202,8 +224,45 @@ impl PurchaseLine {
             tax: or_zero(self.tax),
             location: self.location.map(|it| it.0).unwrap_or_default(),
             limit: self.limit.map(|it| it.0),
+            tax_rate: self.tax_rate.map(|it| it.0),
         })
     }
+}
+
+fn has_rate(lines: &[PurchaseLine]) -> bool {
+    lines.iter().any(|line| line.tax_rate.is_some())
+}
+
+/// Checks the lines of a purchase in which some line has a rate.
+fn check_rates(
+    lines: &[PurchaseLine],
+    currency: Option<IsoCurrency>,
+    at: impl Display,
+) -> Result<(), Problem> {
+    let (mut rates, has_tax) = (Vec::new(), lines.iter().any(|line| line.tax.is_some()));
+    for (index, line) in lines.iter().enumerate() {
+        let bad = |field, what: &str| Err(bad_body(format!("{at}/lines/{index}/{field}"), what));
+        let Some(Rate(rate)) = line.tax_rate else {
+            return bad("tax_rate", "another line has a rate: send one on each line, \"0\" if it has no tax");
+        };
+        if currency.is_none() {
+            return bad("tax_rate", "it needs a currency: send the order's `currency` too");
+        } else if has_tax && line.tax.is_none() {
+            return bad(
+                "tax",
+                "another line gives its tax beside its rate: send `tax` on all lines, or on none",
+            );
+        } else if !rates.contains(&rate) {
+            rates.push(rate);
+        }
+        if rates.len() > RATES_MAX {
+            return bad(
+                "tax_rate",
+                &format!("the order has too many different rates: send up to {RATES_MAX}"),
+            );
+        }
+    }
+    Ok(())
 }
 
 fn or_zero(amount: Option<Amount>) -> Money {
@@ -225,6 +284,10 @@ impl Body for Purchases {
         self.orders.0.iter().any(|row| {
             row.has_field_of_level_3() || row.lines.0.iter().any(PurchaseLine::has_field_of_level_3)
         })
+    }
+
+    fn needs_level_6(&self) -> bool {
+        self.orders.0.iter().any(|row| row.tax_region.is_some() || has_rate(&row.lines.0))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The model of one order of `/v1`. It uses the product's [`Order`] only as a record, and has its own rules.
 
 mod corrections;
+mod rates;
 
 use crate::v1::pricing::{self, coins, in_coins, share};
 use kassa_contract::ledger::LedgerTime;
@@ -12,6 +13,7 @@ use kassa_contract::orders::{
 use kassa_contract::request::ItemId;
 use kassa_contract::v1::{Declined, V1Op};
 use num_bigint::BigInt;
+use rates::Taken;
 use std::hash::{Hash, Hasher};
 
 // The model does not predict the texts of refusals.
@@ -65,17 +67,19 @@ impl Placed {
         };
         let prices = shown.lines.iter().map(|line| line.unit_price);
         let (totals, total) = pricing::totals(purchase, prices.clone())?;
-        let lines = purchase.lines.iter().zip(prices).map(|(asked, unit_price)| Line {
-            sku: asked.sku.clone(),
-            quantity: asked.quantity,
-            unit_price,
-            stock: asked.stock,
-            discount: asked.discount,
-            tax: asked.tax,
-            location: asked.location.clone(),
-            limit: asked.limit,
-            inherited: 0,
-        });
+        let lines =
+            purchase.lines.iter().zip(prices).zip(&totals).map(|((asked, unit_price), &(_, tax))| Line {
+                sku: asked.sku.clone(),
+                quantity: asked.quantity,
+                unit_price,
+                stock: asked.stock,
+                discount: asked.discount,
+                tax,
+                location: asked.location.clone(),
+                limit: asked.limit,
+                inherited: 0,
+                tax_rate: asked.tax_rate,
+            });
         let order = Order {
             state,
             version: 1,
@@ -93,9 +97,10 @@ impl Placed {
             metadata: purchase.metadata.clone(),
             wallet_part: purchase.wallet_part,
             replaces: purchase.replaces.clone(),
+            tax_region: purchase.tax_region.clone(),
             ..Order::default()
         };
-        let lines = purchase.lines.iter().zip(totals).map(|(line, total)| {
+        let lines = purchase.lines.iter().zip(totals).map(|(line, (total, _))| {
             let unshipped = if purchase.ship && line.stock { line.quantity } else { 0 };
             LineState { total, unshipped, ..LineState::default() }
         });
@@ -197,13 +202,22 @@ impl Placed {
         if asked.unshipped && (!order.ship || lines.is_empty()) {
             return Err(ALREADY_SHIPPED);
         }
-        let (mut value, mut tax) = (Money::ZERO, Money::ZERO);
-        for (index, returned) in &lines {
-            let (line_value, line_tax) = after.take_back(*index, returned.quantity, asked.unshipped)?;
-            (value, tax) = (value.saturating_add(line_value), tax.saturating_add(line_tax));
+        let mut taken = Vec::new();
+        for &line in &lines {
+            let (value, tax) = after.take_back(line.0, line.1.quantity, asked.unshipped)?;
+            taken.push(Taken { line, value, tax });
         }
-        let (amount, mut tax) = self.amount_and_tax(asked, value, tax)?;
-        if asked.tax.is_none() && order.currency.is_some() && shown_tax != Some(tax) {
+        let value = taken.iter().map(|it| it.value).sum();
+        let has_rates = order.lines.iter().any(|line| line.tax_rate.is_some());
+        let taxes = if has_rates { self.parts_by_rate(asked, &taken)? } else { Vec::new() };
+        let (amount, mut tax) = if has_rates {
+            (taxes.iter().map(|it| it.amount).sum(), taxes.iter().map(|it| it.tax).sum())
+        } else if asked.taxes.is_empty() {
+            self.amount_and_tax(asked, value, taken.iter().map(|it| it.tax).sum())?
+        } else {
+            return Err(BAD_AMOUNT);
+        };
+        if !has_rates && asked.tax.is_none() && order.currency.is_some() && shown_tax != Some(tax) {
             let rated_lines = if asked.amount.is_some() { &lines[..] } else { &[] };
             tax = self.tax_at_level_4(rated_lines, amount, tax).ok_or(BAD_AMOUNT)?;
         }
@@ -228,6 +242,7 @@ impl Placed {
             settled: asked.settled,
             reference: asked.reference.clone(),
             voided: None,
+            taxes,
         });
         Ok((after, credit))
     }
@@ -293,6 +308,16 @@ impl Placed {
         tax_at_level_3: Money,
     ) -> Option<Money> {
         let count = |amount| in_coins(amount, self.order.decimals);
+        let (left, tax_left) = self.left();
+        let (amount, left, tax_left) = (count(amount)?, count(left)?, count(tax_left)?);
+        let tax = self.tax_at_ratio_of(lines, amount).or(count(tax_at_level_3))?;
+        let kept = tax_left.saturating_sub(tax).min(left - amount);
+        Some(coins(amount.min(tax_left - kept), self.order.decimals))
+    }
+
+    /// The tax in so many coins, at the ratio of tax to value of these units. `None` if the units are worth nothing.
+    fn tax_at_ratio_of(&self, lines: &[(usize, Returned)], amount: u64) -> Option<u64> {
+        let count = |amount| in_coins(amount, self.order.decimals);
         let parts: u64 = self.order.lines.iter().map(|line| line.quantity).product();
         let (mut tax, mut value) = (0, 0);
         for (index, returned) in lines {
@@ -301,11 +326,7 @@ impl Placed {
             tax += weight * count(line.tax)?;
             value += weight * count(self.lines[*index].total)?;
         }
-        let (left, tax_left) = self.left();
-        let (amount, left, tax_left) = (count(amount)?, count(left)?, count(tax_left)?);
-        let tax = (amount * tax).checked_div(value).or(count(tax_at_level_3))?;
-        let kept = tax_left.saturating_sub(tax).min(left - amount);
-        Some(coins(amount.min(tax_left - kept), self.order.decimals))
+        (amount * tax).checked_div(value)
     }
 
     /// The amount, and the tax at cluster level 3, of a refund whose units are worth `value`, including `tax`.

@@ -1,4 +1,4 @@
-//! Counts the writes and refusals of cluster levels 3 and 4, so that a run that never makes one of them is noticed.
+//! Counts the writes and refusals of cluster levels 3, 4 and 6, so that a run that never makes one of them is noticed.
 
 mod corrections;
 
@@ -42,6 +42,7 @@ fn purchases(effect: Effect<'_>) -> Kinds {
         ("purchase_to_ship", is(|it| it.ship)),
         ("purchase_with_discount", is(|it| it.currency.is_some() && it.discount > Money::ZERO)),
         ("purchase_with_limit", is(|it| it.lines.iter().any(|line| line.limit.is_some()))),
+        ("purchase_with_rates", is(|it| it.lines.iter().any(|line| line.tax_rate.is_some()))),
         ("purchase_with_tax", is(|it| it.lines.iter().any(|line| line.tax > Money::ZERO))),
         ("purchase_with_wallet_amount", is(|it| it.wallet_part > Money::ZERO)),
     ]
@@ -63,6 +64,7 @@ fn decisions(&Timed { effect, record, .. }: &Timed<'_>, older: &[Ref]) -> Kinds 
         ("change_of_older_hold", changed_hold.is_some_and(|hold| older.contains(&hold))),
         ("expiry_with_wallet_amount", gives_back),
         ("extension", matches!(effect, Extend(..)) && changed_hold.is_some()),
+        ("refund_by_rate", matches!(effect, Refund(_, order) if order.has_rates())),
         ("refund_to_wallet", refund.is_some_and(|it| it.to_wallet)),
         ("replacement", matches!(effect, Replace { .. })),
         ("replacement_in_chain", matches!(effect, Replace { hold, .. } if hold.replaces.is_some())),

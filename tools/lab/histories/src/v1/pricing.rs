@@ -30,25 +30,45 @@ pub fn share(amount: u64, (from, to): (u64, u64), all: u64) -> u64 {
     up_to(to) - up_to(from)
 }
 
-/// The total of each line and of the order, at these unit prices. `None` if an amount is not allowed.
-pub fn totals(purchase: &Purchase, prices: impl Iterator<Item = Money>) -> Option<(Vec<Money>, Money)> {
+/// The total and the tax of each line, and the order's total, at these unit prices. `None` if an amount is not allowed.
+pub fn totals(
+    purchase: &Purchase,
+    prices: impl Iterator<Item = Money>,
+) -> Option<(Vec<(Money, Money)>, Money)> {
     let costs = purchase.lines.iter().zip(prices);
     let costs = costs.map(|(line, price)| price.checked_mul(line.quantity)?.checked_sub(line.discount));
     let costs: Vec<Money> = costs.collect::<Option<_>>()?;
     let cost: Money = costs.iter().copied().sum();
     let discounted = cost.checked_sub(purchase.discount)?;
     if purchase.currency.is_none() {
-        return Some((costs, discounted));
+        return Some((costs.into_iter().map(|cost| (cost, Money::ZERO)).collect(), discounted));
     }
     let count = |amount| in_coins(amount, purchase.decimals);
     let (all, discount) = (count(cost)?, count(purchase.discount)?);
-    let (mut before, mut lines) = (0, Vec::new());
-    for (line, cost) in purchase.lines.iter().zip(costs) {
-        let (cost, tax) = (count(cost)?, count(line.tax)?);
-        let net = cost - share(discount, (before, before + cost), all);
-        lines.push(coins(if purchase.tax_included { net } else { net + tax }, purchase.decimals));
+    let (mut before, mut values) = (0, Vec::new());
+    for cost in costs {
+        let cost = count(cost)?;
+        values.push(cost - share(discount, (before, before + cost), all));
         before += cost;
     }
-    let total = lines.iter().copied().sum();
+    let of_line = |(index, value): (usize, &u64)| {
+        let tax = tax_by_rate(purchase, &values, index).or(count(purchase.lines[index].tax))?;
+        let total = if purchase.tax_included { *value } else { value + tax };
+        Some((coins(total, purchase.decimals), coins(tax, purchase.decimals)))
+    };
+    let lines: Vec<_> = values.iter().enumerate().map(of_line).collect::<Option<_>>()?;
+    let total = lines.iter().map(|(total, _)| *total).sum();
     Some((lines, total))
+}
+
+/// One line's share of the tax of its rate, in coins. `values` are the lines' prices after all discounts.
+fn tax_by_rate(purchase: &Purchase, values: &[u64], index: usize) -> Option<u64> {
+    let rate = purchase.lines[index].tax_rate?;
+    let sum_before =
+        |end| (0..end).filter(|at| purchase.lines[*at].tax_rate == Some(rate)).map(|at| values[at]).sum();
+    let (before, all): (u64, u64) = (sum_before(index), sum_before(values.len()));
+    let millionths = u64::from(rate.millionths());
+    let base = 1_000_000 + if purchase.tax_included { millionths } else { 0 };
+    let tax = all * millionths / base + u64::from(2 * (all * millionths % base) >= base);
+    Some(share(tax, (before, before + values[index]), all))
 }

@@ -191,6 +191,7 @@ impl Workload {
             tax: small_amount(decimals, rng),
             location,
             limit: rng.random_ratio(1, 3).then(|| rng.random_range(3..9)),
+            tax_rate: None,
         };
         let mut lines: Vec<_> = places.into_iter().map(line).collect();
         if rng.random_ratio(1, 4) {
@@ -214,7 +215,7 @@ impl Workload {
             None => self.units(rng.random_range(0..2)),
         };
         let half_a_coin = decimals.filter(|_| rng.random_ratio(1, 40)).map(|decimals| coins(5, decimals + 1));
-        Some(Purchase {
+        let purchase = Purchase {
             name: OrderName { customer, id: self.new_id().as_str().into() },
             lines,
             discount: half_a_coin.unwrap_or_else(|| small_amount(decimals, rng)),
@@ -231,7 +232,9 @@ impl Workload {
                 .collect_tree(),
             wallet_part,
             replaces: replaced.map(|hold| hold.name.id.clone()),
-        })
+            ..Purchase::default()
+        };
+        Some(self.maybe_with_rates(purchase, rng))
     }
 
     /// Clients have no clock, so the new end counts from the last end that an answer has shown.
@@ -243,7 +246,8 @@ impl Workload {
     }
 
     pub(super) fn refund_of(&self, order: &Order, unshipped: bool, rng: &mut impl Rng) -> V1Op {
-        V1Op::Refund(locate(order, rng), self.some_refund(order, unshipped, rng))
+        let (at, refund) = (locate(order, rng), self.some_refund(order, unshipped, rng));
+        V1Op::Refund(at, self.maybe_with_taxes(order, refund, rng))
     }
 
     pub(super) fn some_amount(&self, order: &Order, rng: &mut impl Rng) -> Money {
@@ -345,12 +349,12 @@ fn some_prices(rng: &mut impl Rng) -> Amounts {
 }
 
 /// An answer over HTTP does not tell the decimals.
-fn decimals_of(order: &Order) -> Option<u8> {
+pub(super) fn decimals_of(order: &Order) -> Option<u8> {
     CURRENCIES.iter().find(|(it, _)| Some(*it) == order.currency).map(|(_, it)| *it)
 }
 
 /// A few coins, or zero. The amount is always zero in the unnamed currency, which has no `decimals`.
-fn small_amount(decimals: Option<u8>, rng: &mut impl Rng) -> Money {
+pub(super) fn small_amount(decimals: Option<u8>, rng: &mut impl Rng) -> Money {
     decimals
         .filter(|_| rng.random())
         .map_or(Money::ZERO, |it| coins(rng.random_range(1..=SMALL_COINS_MAX), it))

@@ -79,7 +79,7 @@ impl Workload {
             reference: rng.random_bool(0.5).then(|| "dp_1".to_owned()),
             ..refund
         };
-        Some(V1Op::Refund(locate(order, rng), refund))
+        Some(V1Op::Refund(locate(order, rng), self.maybe_with_taxes(order, refund, rng)))
     }
 
     fn refund_void(&self, rng: &mut impl Rng) -> Option<V1Op> {

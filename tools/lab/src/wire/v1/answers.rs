@@ -8,6 +8,7 @@ use kassa_contract::orders::{
     Fingerprint, Line, Order, OrderName, OrderState, Refund, Returned, Shipment, Void,
 };
 use kassa_contract::request::{ItemId, Outcome, Refusal};
+use kassa_contract::taxes::{RatePart, TaxRate};
 use kassa_contract::v1::{Adjusted, Adjustment, Declined, V1Answer};
 use kassa_protocols::ids::Incarnation;
 use serde_json::Value;
@@ -178,7 +179,13 @@ fn line(it: &Value) -> Option<Line> {
         location: it["location"].as_str().unwrap_or_default().into(),
         limit: it["limit"].as_u64(),
         inherited: 0,
+        tax_rate: it["tax_rate"].as_str().and_then(TaxRate::parse),
     })
+}
+
+fn rate_part(it: &Value) -> Option<RatePart> {
+    let rate = TaxRate::parse(it["rate"].as_str()?)?;
+    Some(RatePart { rate, amount: money(&it["amount"])?, tax: money(&it["tax"])? })
 }
 
 fn shipment(it: &Value) -> Option<Shipment> {
@@ -231,6 +238,7 @@ fn refund(it: &Value, order: &Value) -> Option<Refund> {
         settled,
         reference: it["reference"].as_str().map(str::to_owned),
         voided,
+        taxes: each(&original["taxes"], rate_part).unwrap_or_default(),
     })
 }
 
@@ -257,6 +265,7 @@ fn order(body: &Value) -> Option<Order> {
         replaces: body["replaces"].as_str().map(Into::into),
         replaced_by: body["replaced_by"].as_str().map(Into::into),
         shipments: shipments.concat(),
+        tax_region: body["tax_region"].as_str().map(Into::into),
         ..Order::default()
     })
 }

@@ -59,7 +59,7 @@ impl History {
         after.order.refunds.push(Refund { amount, lines, settled, ..Refund::default() });
         after.refunds.push((value + more, value));
         after.returned += count;
-        (amount <= self.order.unrefunded().0).then_some(after)
+        (amount <= self.order.unrefunded().amount).then_some(after)
     }
 
     fn void(&self, index: usize) -> Option<Self> {

@@ -11,6 +11,7 @@ import { type Books, sum } from "./books.js";
 import { figuresInBooks } from "./figures.js";
 import { type Finding, type Matter, matterIn, matterOfOrder } from "./matters.js";
 import { mayHavePaid, mismatchesOf } from "./mismatches.js";
+import { hasRates, taxesToRepeat } from "./taxes.js";
 import { disputesOf, withdrawalsOf } from "./withdrawals.js";
 
 /** A refund that has not reached the card. */
@@ -26,10 +27,12 @@ interface Debt {
 
 const LESS_REPAID = "less what the customer has got in another way";
 const DISMISS_IF_LESS = "If that leaves less or nothing to refund, dismiss this matter afterwards.";
-const STEP_FOR_SEVERAL =
+const stepForSeveral = (books: Books) =>
   "The order may have several debts, whose amounts may overlap. First end its matters of other kinds. " +
   "Then add up all that the customer should get back for this order. Deduct what the order shows as refunded, and what the customer has got outside the order. " +
-  "Refund the rest once, without lines, and with its tax. Then dismiss the order's refund_owed and units_owed.";
+  `Refund the rest once, without lines, and with its ${hasRates(books.order) ? '"taxes" by rate' : "tax"}. Then dismiss the order's refund_owed and units_owed.`;
+const IF_LESS_AT_RATES =
+  ' For a lower amount, use "Refund again" in the office, or lower these amounts in proportion and leave each "tax" out.';
 
 /** A record's amounts before any void. */
 const asMade = (record: Refund): { amount: string; tax: string } => record.voided ?? record;
@@ -45,7 +48,7 @@ export function* debtMatters(books: Books): Generator<Matter> {
   owing.push(...unitsOwed(books, owedForUnits(books, debts, spare)), ...lostDebts(books));
   // Amounts do not say which debt they repay, so several debts may overlap, and a part of one may pass for another.
   const next_step =
-    disputeCaution(books, open.find(({ failed }) => isForDispute(failed))?.failed).caution + STEP_FOR_SEVERAL;
+    disputeCaution(books, open.find(({ failed }) => isForDispute(failed))?.failed).caution + stepForSeveral(books);
   const mayHideUnits = open.length > 0 && owedForUnits(books, debts, spare.filter(isSettled)) > 0;
   yield* owing.length > 1 || mayHideUnits ? owing.map((matter) => ({ ...matter, next_step })) : owing;
   yield* pendingRefunds(books);
@@ -124,7 +127,10 @@ function disputeCaution(books: Books, failed?: Stripe.Refund): { caution: string
 function unpaid(books: Books, debt: Debt, record: Refund): Matter {
   const { id, amount, tax, external_amount, wallet_amount } = record;
   const { caution, circumstances } = disputeCaution(books, debt.failed);
-  const again = `refund ${amount} with a tax of ${tax} again, without lines, ${LESS_REPAID}`;
+  // The void makes room for exactly these parts.
+  const isRated = hasRates(books.order);
+  const withTax = isRated ? `the "taxes" ${JSON.stringify(record.taxes)}` : `a tax of ${tax}`;
+  const again = `refund ${amount} with ${withTax} again, without lines, ${LESS_REPAID}`;
   const steps =
     wallet_amount === "0"
       ? `Void refund ${quote(id)}. Then ${again}.`
@@ -136,15 +142,19 @@ function unpaid(books: Books, debt: Debt, record: Refund): Matter {
     kind: "refund_unpaid",
     about: id,
     problem: `Refund ${quote(id)} has not reached the card, and will not be sent again. ${debt.cause}`,
-    nextStep: caution + ifSame + steps,
+    nextStep: caution + ifSame + steps + (isRated ? IF_LESS_AT_RATES : ""),
     circumstances,
   });
 }
 
 function owed(books: Books, debt: Debt): Matter {
   const { caution, circumstances } = disputeCaution(books, debt.failed);
-  const tax = debt.record?.voided ? ` with a tax of ${debt.record.voided.tax}` : "";
-  const step = `Refund ${books.format(debt.amount)}${tax}, without lines, ${LESS_REPAID}. ${DISMISS_IF_LESS}`;
+  const voided = debt.record?.voided;
+  const taxes = voided && hasRates(books.order) ? taxesToRepeat(books, voided.taxes, debt.amount) : [];
+  let [tax, ifLess] = ["", ""];
+  if (taxes.length > 0) [tax, ifLess] = [` with the "taxes" ${JSON.stringify(taxes)}`, IF_LESS_AT_RATES];
+  else if (voided) tax = ` with a tax of ${voided.tax}`;
+  const step = `Refund ${books.format(debt.amount)}${tax}, without lines, ${LESS_REPAID}.${ifLess} ${DISMISS_IF_LESS}`;
   return matterIn(books, debt.amount, {
     kind: "refund_owed",
     about: debt.about,

@@ -5,6 +5,7 @@ import { kassaIdOf } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, isAutomatic, sum } from "./books.js";
 import { type Matter, matterIn } from "./matters.js";
+import { hasRates } from "./taxes.js";
 import { withdrawalsOf } from "./withdrawals.js";
 
 /** The units' whole value would pay them again, and a plain 0 would keep what the withdrawal has not covered. */
@@ -33,12 +34,13 @@ export function* goodsMatters(books: Books): Generator<Matter> {
       kind: "tax_unknown",
       about: id,
       problem: `The order has several rates of tax. The settled refund ${quote(id)} is recorded with their average, a tax of ${tax}.`,
-      nextStep: `Unless the average is right, void refund ${quote(id)}, and record it again ${AS_SETTLED}: enter the amount ${amount}, the reference ${reference}, and its lines or its tax. If the average is right, dismiss this matter.`,
+      nextStep: `Unless the average is right, void refund ${quote(id)}, and record it again ${AS_SETTLED}: enter the amount ${amount}, the reference ${reference}, and its lines or its ${hasRates(books.order) ? "rate" : "tax"}. If the average is right, dismiss this matter.`,
     });
   }
 }
 
 function hasSeveralRates(books: Books): boolean {
+  if (hasRates(books.order)) return books.order.taxes.filter(({ amount }) => amount !== "0").length > 1;
   const coin = coinOf(books.order.currency);
   const lines = books.order.lines.map(({ tax, total }) => ({ tax: books.toStripe(tax), total: books.toStripe(total) }));
   const priced = lines.filter(({ total }) => total > 0);

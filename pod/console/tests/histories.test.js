@@ -83,7 +83,12 @@ function checkLastStep(history, entries) {
   const mustWarn = amount !== "0" && money > units && !isExempt;
   const warning =
     kind === "again"
-      ? warnings.refundAgainWarning(before.order, sums, before.order.refunds[index])
+      ? warnings.refundAgainWarning(
+          before.order,
+          sums,
+          before.order.refunds[index],
+          exact(before.order.refunds[index].voided.amount),
+        )
       : warningOf(before.order, sums, amount, lines);
   assert.deepEqual(
     amountsIn(warning, ABOVE_UNITS),

@@ -1,6 +1,6 @@
 // Works out a refund's units, amount and tax from what the user has entered. Nothing here touches the page.
 
-import type { Order } from "kassa-client";
+import type { Order, Refund } from "kassa-client";
 import { exact, min, money } from "../shared/amounts";
 import {
   amountLeft,
@@ -12,6 +12,17 @@ import {
   unitsValue,
   unshippedUnits,
 } from "../shared/pricing";
+import {
+  hasRates,
+  partOf,
+  type RatePart,
+  ratesLeft,
+  refundByRate,
+  repeatByRate,
+  taxOf,
+  taxRange,
+  toParts,
+} from "../shared/rates";
 import { WrongEntry } from "./wrong-entry";
 
 /** A refund as the user has entered it. */
@@ -25,6 +36,8 @@ export interface Entered {
   tax?: bigint;
   /** The indexes of the lines that an amount without units is for. They decide only its tax. */
   taxedLines: number[];
+  /** In an order with rates: the one rate that an amount without units is for. */
+  rate?: string;
 }
 
 export interface Terms {
@@ -41,9 +54,28 @@ export interface Terms {
   mayCancel: boolean;
   /** Whether `taxedLines` applies: the tax depends on the lines that the amount is for, and no units tell which. */
   asksForLines: boolean;
+  /** Whether `rate` applies: the order has money at several rates, and no units tell which the amount is for. */
+  offersRates: boolean;
+  /** The parts of `amount` and `tax` at each rate. Empty for an order without rates. */
+  taxes: RatePart[];
 }
 
 export type CheckedTerms = Required<Terms>;
+
+export type RefundMoney = Pick<CheckedTerms, "amount" | "tax" | "taxes">;
+
+/** A refund's money before any void. */
+export function moneyOf(refund: Refund): RefundMoney {
+  const { amount, tax, taxes } = refund.voided ?? refund;
+  return { amount: exact(amount), tax: exact(tax), taxes: toParts(taxes) };
+}
+
+/** The money of a refund of `amount` that repeats a voided one. */
+export function repeatedMoney(order: Order, refund: Refund, amount: bigint): RefundMoney {
+  const former = moneyOf(refund);
+  const taxes = repeatByRate(order, former.taxes, amount);
+  return { amount, tax: hasRates(order) ? taxOf(taxes) : min(former.tax, taxLeft(order)), taxes };
+}
 
 export function refundTerms(order: Order, entered: Entered): Terms {
   const { units, isCancellation = false, taxedLines } = entered;
@@ -52,7 +84,10 @@ export function refundTerms(order: Order, entered: Entered): Terms {
   // One refund cannot both take units back and cancel others.
   const mayCancel = !isCancellation && toPack.length > 0 && amount === amountLeft(order) && !hasStock(order, units);
   const added = mayCancel && entered.cancelsToo ? toPack : [];
-  const asksForLines = !hasValue(order, units) && isTaxAmbiguous(order, amount);
+  const asksForLines = !hasRates(order) && !hasValue(order, units) && isTaxAmbiguous(order, amount);
+  const offersRates = ratesLeft(order).length > 1 && !hasValue(order, units);
+  const taxes = partsByRate(order, { ...entered, rate: offersRates ? entered.rate : undefined });
+  const taxWithoutRates = entered.tax ?? (asksForLines ? taxAtRateOf(order, taxedLines, amount) : tax);
   const lines = [...added, ...units];
   return {
     lines,
@@ -60,10 +95,29 @@ export function refundTerms(order: Order, entered: Entered): Terms {
     amount,
     value: units.length ? unitsValue(order, lines) : null,
     asksForAmount: entered.amount === undefined && lines.length > 0 && needsAmount(order, lines),
-    tax: entered.tax ?? (asksForLines ? taxAtRateOf(order, taxedLines, amount) : tax),
+    tax: hasRates(order) ? taxOf(taxes) : taxWithoutRates,
     mayCancel,
     asksForLines,
+    offersRates,
+    taxes,
   };
+}
+
+/** The form takes a typed tax only while the money has one rate. */
+function partsByRate(order: Order, { units, amount, tax, rate }: Entered): RatePart[] {
+  const chosen = ratesLeft(order).find((left) => left.rate === rate);
+  const parts = chosen && amount ? [partOf(order, chosen, amount)] : refundByRate(order, units, amount);
+  return tax !== undefined && parts.length === 1 ? [{ ...parts[0]!, tax }] : parts;
+}
+
+function checkPart(order: Order, { rate, amount, tax }: RatePart): void {
+  const show = (amount: bigint) => money(amount, order.currency);
+  const left = ratesLeft(order).find((left) => left.rate === rate)!;
+  if (amount > left.amount) throw new WrongEntry("amount", `Only ${show(left.amount)} is left to refund at ${rate} %.`);
+  const [least, most] = taxRange(left, amount);
+  if (tax < least || tax > most) {
+    throw new WrongEntry("tax", `At ${rate} %, this refund must include from ${show(least)} to ${show(most)} of tax.`);
+  }
 }
 
 /** Throws an error for the user unless kassa can record these terms. */
@@ -82,6 +136,7 @@ export function checkTerms(order: Order, terms: Terms): CheckedTerms {
       "This order has several tax rates. Choose the lines that the amount is for, or enter its tax.",
     );
   }
+  for (const part of terms.taxes) checkPart(order, part);
   if (tax > taxMax) throw new WrongEntry("tax", `This refund can include at most ${show(taxMax)} of tax.`);
   return { ...terms, tax };
 }

@@ -4,6 +4,7 @@
 import type { Entry, Order, Refund } from "kassa-client";
 import { exact, money } from "../shared/amounts.ts";
 import { type LineUnits, unitsValue } from "../shared/pricing.ts";
+import { hasRates } from "../shared/rates.ts";
 import { repeatedIndex, wasSettled } from "../shared/refund.ts";
 import { openAmount, type RefundSums } from "../shared/refund-sums.ts";
 import { present } from "../shared/wording.ts";
@@ -37,16 +38,19 @@ export function refundTwiceWarning(order: Order, sums: RefundSums, lines: LineUn
 }
 
 /** The same for Refund again, whose units are among the `sums` already. */
-export const refundAgainWarning = (order: Order, sums: RefundSums, refund: Refund): Warning =>
-  wasForUnits(order, refund) && askForCheck(aboveUnits(order, sums, exact(refund.voided!.amount)));
+export const refundAgainWarning = (order: Order, sums: RefundSums, refund: Refund, amount: bigint): Warning =>
+  wasForUnits(order, refund) && askForCheck(aboveUnits(order, sums, amount));
 
-/** Whether the refund with this index is offered again. Money that may be a won dispute's is not. */
+/**
+ * Whether the refund with this index is offered again. Money that may be a won dispute's is not. In an order with rates, a part
+ * of the refund is offered too, so that it keeps the former rates.
+ */
 export function mayRefundAgain(order: Order, index: number, entries: Entry[]): boolean {
   const refund = order.refunds[index]!;
   const amount = exact(refund.voided?.amount ?? "0");
   return (
     amount > 0n &&
-    amount <= openAmount(order) &&
+    (hasRates(order) ? openAmount(order) > 0n : amount <= openAmount(order)) &&
     wasSettled(order, refund, entries) === false &&
     !order.refunds.some((other) => repeatedIndex(other) === index)
   );

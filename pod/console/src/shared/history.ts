@@ -3,7 +3,9 @@
 import type { Entry, Order, OrderLine, Page, Refund, Shipment, VoidedShipment } from "kassa-client";
 import { isolate } from "../text.ts";
 import { money } from "./amounts.ts";
+import { describeRate } from "./order.ts";
 import type { LineUnits } from "./pricing.ts";
+import { hasRates, toParts } from "./rates.ts";
 import { describeParts, describeVoidedParts, partsOf, SETTLED, wasSettled } from "./refund.ts";
 import { nameUnits, present, unitCount } from "./wording.ts";
 
@@ -99,7 +101,11 @@ function refundTitles(settled: boolean | undefined, amount: string): [string, st
 }
 
 function refundSteps(order: Order, refund: Refund, entries: Entry[], name: NameUnits): Step[] {
-  const [{ voided }, { amount, tax }, parts] = [refund, refund.voided ?? refund, partsOf(order, refund, entries) ?? {}];
+  const [{ voided }, { amount, tax, taxes }, parts] = [
+    refund,
+    refund.voided ?? refund,
+    partsOf(order, refund, entries) ?? {},
+  ];
   const show = (amount: string) => money(amount, order.currency);
   const actor = (isVoid: boolean) =>
     entries.find((entry) => entry.refund === refund.id && (entry.kind === "order.refund_voided") === isVoid)?.actor;
@@ -111,7 +117,8 @@ function refundSteps(order: Order, refund: Refund, entries: Entry[], name: NameU
     units: name(refund.lines, Infinity),
     details: present(
       ...restocking(order, refund, name),
-      order.tax !== "0" && `Includes ${show(tax)} of tax`,
+      order.tax !== "0" && !hasRates(order) && `Includes ${show(tax)} of tax`,
+      ...toParts(taxes).map((part) => describeRate(order, part)),
       ...describeParts(parts, order.currency, !!voided),
       refund.reference && `Provider's reference: ${isolate(refund.reference)}`,
       refund.reason && `Reason: ${isolate(refund.reason)}`,

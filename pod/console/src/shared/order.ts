@@ -1,10 +1,11 @@
 // An order in words: its status, its lines, its sums and its payment.
 
-import type { Entry, Order, OrderLine, Refund, RefundedLine } from "kassa-client";
+import type { Entry, Order, OrderLine, Refund, RefundedLine, TaxByRate } from "kassa-client";
 import { count } from "../dom.ts";
 import { isolate } from "../text.ts";
 import { type Currency, exact, money, sum } from "./amounts.ts";
 import { amountLeft, isRefundedInFull, type Split, unitsToShip } from "./pricing.ts";
+import { hasRates, type RatePart } from "./rates.ts";
 import { kindOf, unitsCameBack } from "./refund.ts";
 import { openAmount } from "./refund-sums.ts";
 import { present, type Term } from "./wording.ts";
@@ -93,16 +94,21 @@ const price = (line: OrderLine) => exact(line.unit_price) * BigInt(line.quantity
 
 const taxTitle = (order: Order) => (order.tax_included ? "Tax included" : "Tax");
 
+/** Such as "€11.90 at 19 %, with €1.90 of tax". */
+export const describeRate = ({ currency }: Order, { rate, amount, tax }: RatePart) =>
+  `${money(amount, currency)} at ${rate} %, with ${money(tax, currency)} of tax`;
+
 /** The columns of numbers in a table of the order's lines. A discount or a tax of zero is empty. */
 export function lineFigures(order: Order): [title: string, cell: (line: OrderLine) => string][] {
   const unlessZero = (amount: bigint) => (amount ? money(amount, order.currency) : "");
+  const taxAtRate = (line: OrderLine) => `${money(line.tax, order.currency)} (${line.tax_rate} %)`;
   // This includes the line's share of the order's discount, so that each row adds up.
   const discount = (line: OrderLine) => price(line) + (order.tax_included ? 0n : exact(line.tax)) - exact(line.total);
   return [
     ["Units", (line) => count(line.quantity)],
     ["Price", (line) => money(line.unit_price, order.currency)],
     ["Discount", (line) => unlessZero(-discount(line))],
-    [taxTitle(order), (line) => unlessZero(exact(line.tax))],
+    [taxTitle(order), (line) => (line.tax_rate ? taxAtRate(line) : unlessZero(exact(line.tax)))],
     ["Total", (line) => money(line.total, order.currency)],
   ];
 }
@@ -112,10 +118,16 @@ export function orderSums(order: Order) {
   const discounts = sum([order, ...order.lines].map(({ discount }) => exact(discount)));
   const settled = settledSum(order);
   const refunded = exact(order.refunded) - settled;
+  // An included tax is a part of the amount. An added tax comes on top of the net amount.
+  const ofRate = ({ rate, amount, tax }: TaxByRate): Term => [
+    `${taxTitle(order)}, ${rate} % ${order.tax_included ? `in ${show(amount)}` : `on ${show(exact(amount) - exact(tax))}`}`,
+    show(tax),
+  ];
+  const taxes: Term[] = hasRates(order) ? order.taxes.map(ofRate) : [[taxTitle(order), show(order.tax)]];
   return present<Term>(
     ["Subtotal", show(sum(order.lines.map(price)))],
     discounts > 0n && ["Discounts", show(-discounts)],
-    order.currency && [taxTitle(order), show(order.tax)],
+    ...(order.currency ? taxes : []),
     ["Total", show(order.total)],
     refunded > 0n && ["Refunded", show(-refunded)],
     settled > 0n && [GIVEN_BACK, show(-settled)],
@@ -137,6 +149,7 @@ export const paymentOf = (order: Order, showTime: (time: string) => string) =>
   present<Term>(
     ...paymentParts(order.state, order, order.currency),
     order.reference && ["Payment reference", isolate(order.reference)],
+    order.tax_region && ["Tax region", isolate(order.tax_region)],
     order.expires_at && ["Held until", showTime(order.expires_at)],
   );
 

@@ -69,6 +69,9 @@ function discounting(order: Order): (value: bigint) => bigint {
 export const unitsValue = (order: Order, units: LineUnits[]) =>
   refundedWith(order, units, "total") - refundedWith(order, [], "total");
 
+export const unitsTax = (order: Order, units: LineUnits[]) =>
+  refundedWith(order, units, "tax") - refundedWith(order, [], "tax");
+
 /**
  * Each refund, with its units' `value` and their part of the lines' totals. The two differ only by an unshared discount.
  * `lineValues` has the value for each of the refund's lines.
@@ -105,14 +108,14 @@ export function priceRefund(order: Order, units: LineUnits[], named?: bigint) {
   const amount = named ?? min(unitsValue(order, units), left);
   const tax =
     named === undefined
-      ? refundedWith(order, units, "tax") - refundedWith(order, [], "tax")
-      : share(order, named, ...taxRatio(order, units));
+      ? unitsTax(order, units)
+      : share(order, named, ...(taxRatio(order, units) ?? [taxLeft(order), left]));
   // No more tax may be left than money.
   return { amount, tax: min(max(tax, taxLeft(order) - (left - amount)), amount, taxLeft(order)) };
 }
 
-/** The exact ratio of tax to value in these units, or in the rest of the order if the units are worth nothing. */
-function taxRatio(order: Order, units: LineUnits[]): [tax: bigint, value: bigint] {
+/** The exact ratio of tax to value in these units, unless they are worth nothing. */
+export function taxRatio(order: Order, units: LineUnits[]): [tax: bigint, value: bigint] | undefined {
   let [tax, value, denominator] = [0n, 0n, 1n];
   for (const { line: index, quantity } of units) {
     const line = order.lines[index]!;
@@ -121,7 +124,7 @@ function taxRatio(order: Order, units: LineUnits[]): [tax: bigint, value: bigint
     value = value * whole + exact(line.total) * part;
     denominator *= whole;
   }
-  return value ? [tax, value] : [taxLeft(order), amountLeft(order)];
+  return value ? [tax, value] : undefined;
 }
 
 /** Whether the lines' tax rates differ by more than a coin's rounding of each tax explains. */

@@ -3,11 +3,12 @@
 
 import type { Entry, Order, Refund } from "kassa-client";
 import { make } from "../../dom";
-import { exact, money } from "../../shared/amounts";
+import { exact, min, money } from "../../shared/amounts";
 import { providerPart, share, withProvider } from "../../shared/pricing";
 import { partsOf } from "../../shared/refund";
-import { balancesOf } from "../../shared/wording";
+import { balancesOf, present } from "../../shared/wording";
 import { kassa } from "../api";
+import { moneyOf, type RefundMoney } from "../refund-terms";
 import { type Warning, warningNotes } from "../widgets";
 
 /** Empty if the wallet has enough. */
@@ -47,36 +48,61 @@ const repeatAtOnce = ({ currency }: Order, refund: Refund): Repeat => [
   [`Press Refund again, and let ${money(refund.wallet_amount, currency)} go to the wallet as before.`],
 ];
 
-const repeatInParts = (order: Order, refund: Refund): Repeat => [
-  `${NO_GIFT} Do not use Refund again for that. Another void has left room on the card, so the wallet would get ` +
-    `less than ${money(refund.wallet_amount, order.currency)}. Note these steps instead, and take all five:`,
-  refundsInParts(order, exact(refund.amount), exact(refund.tax), exact(refund.wallet_amount)),
-];
-
-/** The two parts share the refund's tax. The form would suggest the order's rate, which may be another. */
-function refundsInParts(order: Order, amount: bigint, tax: bigint, toWallet: bigint): string[] {
-  const show = (part: bigint) => money(part, order.currency);
-  const walletTax = share(order, tax, toWallet, amount);
-  const step = (part: bigint, taxInPart: bigint, target: string) =>
-    `Press Refund, choose no units, and refund ${show(part)}` +
-    `${order.tax === "0" ? "" : ` with ${show(taxInPart)} of tax`} ${target}.`;
-  return [step(toWallet, walletTax, "to the wallet"), step(amount - toWallet, tax - walletTax, "the way it was paid")];
+function repeatInParts(order: Order, refund: Refund): Repeat {
+  const steps = refundsInParts(order, moneyOf(refund), exact(refund.wallet_amount));
+  return [
+    `${NO_GIFT} Do not use Refund again for that. Another void has left room on the card, so the wallet would get ` +
+      `less than ${money(refund.wallet_amount, order.currency)}. Note these steps instead, and take ` +
+      `${steps.length === 2 ? "all five" : "all of them"}:`,
+    steps,
+  ];
 }
 
 /**
- * Warns if Refund again, with this `tax`, gives the wallet another part than the voided refund did. The steps above are no longer
+ * The parts share the refund's tax. The form would suggest the order's rate, which may be another. Refund takes one rate at a
+ * time, so the wallet gets whole rates as far as it can.
+ */
+function refundsInParts(order: Order, { taxes, ...whole }: RefundMoney, toWallet: bigint): string[] {
+  const show = (part: bigint) => money(part, order.currency);
+  const step = (rate: string, part: bigint, taxInPart: bigint, target: string) =>
+    part > 0n &&
+    `Press Refund, choose no units, and refund ${show(part)}${rate && ` at the rate of ${rate} %`}` +
+      `${order.tax === "0" ? "" : ` with ${show(taxInPart)} of tax`} ${target}.`;
+  let walletLeft = toWallet;
+  return (taxes.length ? taxes : [{ rate: "", ...whole }]).flatMap(({ rate, amount, tax }) => {
+    const walletPart = min(amount, walletLeft);
+    const walletTax = share(order, tax, walletPart, amount);
+    walletLeft -= walletPart;
+    return present(
+      step(rate, walletPart, walletTax, "to the wallet"),
+      step(rate, amount - walletPart, tax - walletTax, "the way it was paid"),
+    );
+  });
+}
+
+/**
+ * Warns if Refund again, with this money, gives the wallet another part than the voided refund did. The steps above are no longer
  * shown by then, since the wallet has got its money.
  */
-export function walletPartWarning(order: Order, refund: Refund, entries: Entry[], tax: bigint, toWallet: bigint): Warning {
+export function walletPartWarning(
+  order: Order,
+  refund: Refund,
+  entries: Entry[],
+  repeated: RefundMoney,
+  toWallet: bigint,
+): Warning {
   const parts = partsOf(order, refund, entries);
   if (!parts) return false;
-  const [amount, before] = [exact(refund.voided!.amount), exact(parts.wallet_amount ?? "0")];
-  if (toWallet === before) return false;
+  const [{ amount }, before] = [repeated, exact(parts.wallet_amount ?? "0")];
+  // A repeat of a part of the refund is not one of the steps above.
+  if (toWallet === before || amount < exact(refund.voided!.amount)) return false;
   const show = (part: bigint) => money(part, order.currency);
   const difference = `The voided refund gave ${show(before)} to the wallet, and this one gives it ${show(toWallet)}.`;
   if (toWallet > before) return difference;
   const instead =
-    before === amount ? ["Go back, and choose the wallet."] : ["Close this form.", ...refundsInParts(order, amount, tax, before)];
+    before === amount
+      ? ["Go back, and choose the wallet."]
+      : ["Close this form.", ...refundsInParts(order, repeated, before)];
   return [
     difference,
     "If you added money to the wallet for the void, you may then be unable to take it out again, and the customer keeps it.",

@@ -6,14 +6,15 @@ import { path } from "kassa-client/transport";
 import { make } from "../../dom";
 import { exact, min, money } from "../../shared/amounts";
 import { showTime } from "../../shared/dates";
-import { providerPart, settleable, splitRefund, taxLeft, unshippedUnits } from "../../shared/pricing";
+import { providerPart, settleable, splitRefund, unshippedUnits } from "../../shared/pricing";
+import { hasRates } from "../../shared/rates";
 import { AGAIN, isAboveZero, kindOf, partsOf, unitsCameBack } from "../../shared/refund";
-import { refundSums } from "../../shared/refund-sums";
+import { openAmount, refundSums } from "../../shared/refund-sums";
 import { nameUnits, present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { field, noteInput } from "../fields";
 import { lineName } from "../names";
-import { checkTerms, refundTerms } from "../refund-terms";
+import { checkTerms, refundTerms, repeatedMoney } from "../refund-terms";
 import { mayRefundAgain, refundAgainWarning, voidWarning } from "../refund-warnings";
 import { muted, type Warning } from "../widgets";
 import { WrongEntry } from "../wrong-entry";
@@ -21,17 +22,17 @@ import { amountFields } from "./amount-fields";
 import type { Action, Draft, Offer } from "./dialog";
 import { lowWalletAdvice, walletPartWarning } from "./low-wallet";
 import { entriesForVoids, put } from "./order";
-import { amountAndTax, type Target, targetChoice, taxEffect, whoPays } from "./refund";
+import { amountAndTax, type Target, targetChoice, taxEffects, whoPays } from "./refund";
 
 export function settle(order: Order): Draft {
   const show = (amount: bigint | string) => money(amount, order.currency);
-  const [typed, typedReference, reason] = [amountFields(order, true), noteInput(), noteInput()];
+  const taxLabel = order.tax === "0" ? undefined : "Tax in the amount (optional)";
+  const [typed, typedReference, reason] = [amountFields(order, true, taxLabel), noteInput(), noteInput()];
   const [most, toPack] = [settleable(order), unshippedUnits(order)];
   const fields = make("div", "stack", ...present<Node>(
     muted("For money that the provider has already given back: a chargeback, or a refund in the provider's dashboard."),
     field(`Amount (up to ${show(most)}, without fees)`, typed.amount),
-    typed.lineChoice,
-    order.tax !== "0" && field("Tax in the amount (optional)", typed.tax),
+    ...typed.taxFields,
     field("Provider's reference (optional)", typedReference),
     field("Reason (optional, no personal data)", reason),
   ));
@@ -45,16 +46,17 @@ export function settle(order: Order): Draft {
       const [entered, reference] = [typed.read(), typedReference.value.trim() || undefined];
       if (!entered.amount || entered.amount > most) throw new WrongEntry(typed.amount.name, `Enter an amount above zero, and up to ${show(most)}.`);
       // The request names no units, because they would stay refunded after a won dispute.
-      const { amount, tax } = checkTerms(order, refundTerms(order, { units: [], ...entered }));
+      const terms = checkTerms(order, refundTerms(order, { units: [], ...entered }));
+      const { amount } = terms;
       const twin = order.refunds.findLast((refund) => !refund.voided && (refund.reference === reference || providerPart(refund) === amount));
       return {
-        ...put(order, `refunds/${id}`, { ...amountAndTax(order, amount, tax), settled: true, reference, reason: reason.value.trim() || "Recorded in the office" }),
+        ...put(order, `refunds/${id}`, { ...amountAndTax(order, terms), settled: true, reference, reason: reason.value.trim() || "Recorded in the office" }),
         question: `Record a chargeback of ${show(amount)}?`,
         warnings: [
           !!twin && sameMoneyWarning(order, twin),
           toPack.length > 0 && `The order stays on the list to pack with ${unitCount(toPack)}. Use Cancel to stop that parcel.`,
         ],
-        effects: present("The amount counts as given back by the provider. The shop's program pays nothing.", taxEffect(order, tax)),
+        effects: present("The amount counts as given back by the provider. The shop's program pays nothing.", ...taxEffects(order, terms)),
         done: `Recorded a chargeback of ${show(amount)}.`,
       };
     },
@@ -130,28 +132,39 @@ async function refundAgain(order: Order, index: number): Promise<Draft> {
   const entries = await entriesForVoids(order);
   const refund = order.refunds[index]!;
   const voided = refund.voided!;
-  const [amount, tax, shown] = [exact(voided.amount), min(exact(voided.tax), taxLeft(order)), money(voided.amount, order.currency)];
+  const show = (amount: bigint | string) => money(amount, order.currency);
+  const [most, typed] = [min(exact(voided.amount), openAmount(order)), amountFields(order, false)];
+  typed.amount.placeholder = show(most);
   const target = targetChoice(order, targetOf(order, refund, entries));
   const reason = noteInput();
   const later = order.refunds.slice(index).findLast((other) => other.amount !== "0");
   return {
-    title: `Refund the voided ${shown} again`,
+    title: `Refund the voided ${show(voided.amount)} again`,
     warnings: [
       order.external_amount !== "0" &&
         "Go on only if the shop has agreed to give this money back. If the customer has disputed it, the provider may give it back too.",
       !!later && sameMoneyWarning(order, later),
-      refundAgainWarning(order, refundSums(order, entries), refund),
+      refundAgainWarning(order, refundSums(order, entries), refund, most),
     ],
-    fields: [muted(`The reason for the void was: ${isolate(voided.reason)}`), ...target.fields, field("Reason (optional, no personal data)", reason)],
+    fields: present<HTMLElement>(
+      muted(`The reason for the void was: ${isolate(voided.reason)}`),
+      // Refund cannot spread a lower amount over the former rates.
+      hasRates(order) && field(`Amount, if less is owed (optional, up to ${show(most)})`, typed.amount),
+      ...target.fields,
+      field("Reason (optional, no personal data)", reason),
+    ),
     plan(random) {
       const [id, to] = [random + AGAIN + index, target.read()];
+      const amount = typed.read().amount ?? most;
+      if (!amount || amount > most) throw new WrongEntry(typed.amount.name, `Enter an amount above zero, and up to ${show(most)}.`);
+      const [repeated, shown] = [repeatedMoney(order, refund, amount), show(amount)];
       const split = splitRefund(order, amount, to === "wallet");
       return {
         id,
-        ...put(order, `refunds/${id}`, { ...amountAndTax(order, amount, tax), to, reason: reason.value.trim() || "Refunded again after a void" }),
+        ...put(order, `refunds/${id}`, { ...amountAndTax(order, repeated), to, reason: reason.value.trim() || "Refunded again after a void" }),
         question: `Refund ${shown}?`,
-        warnings: [walletPartWarning(order, refund, entries, tax, exact(split.wallet_amount))],
-        effects: present(taxEffect(order, tax), ...whoPays(order, split)),
+        warnings: [walletPartWarning(order, refund, entries, repeated, exact(split.wallet_amount))],
+        effects: [...taxEffects(order, repeated), ...whoPays(order, split)],
         done: `Recorded a refund of ${shown}.`,
       };
     },

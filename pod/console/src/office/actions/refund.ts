@@ -6,13 +6,15 @@ import { decimal, money } from "../../shared/amounts";
 import {
   amountLeft, hasUnsharedDiscount, needsAmount, type Split, splitRefund, taxLeft, unitsToReturn, unitsToShip, unshippedUnits,
 } from "../../shared/pricing";
+import { describeRate } from "../../shared/order";
+import { hasRates } from "../../shared/rates";
 import { listSums, type RefundSums, refundSums, SUMS_OVERLAP } from "../../shared/refund-sums";
 import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { checkbox, checkboxField, field, noteInput, requiredSelect } from "../fields";
 import { describeUnits, listUnits } from "../names";
 import { receiveNotes } from "../receive-notes";
-import { type CheckedTerms, checkTerms, hasStock, refundTerms, type Terms } from "../refund-terms";
+import { type CheckedTerms, checkTerms, hasStock, type RefundMoney, refundTerms, type Terms } from "../refund-terms";
 import { refundTwiceWarning, surplusNote } from "../refund-warnings";
 import { hasLevel4 } from "../settings";
 import { type Child, type Fact, facts, muted, type Warning } from "../widgets";
@@ -42,7 +44,8 @@ function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancel
   const show = (amount: bigint | string) => money(amount, order.currency);
   const sums = refundSums(order, entries);
   const [restock, cancelToo] = [checkbox("restock", true), cancelTooBox(sums)];
-  const [typed, target, reason] = [amountFields(order, false), targetChoice(order, "payment"), noteInput()];
+  const taxLabel = order.currency ? `Tax in the amount (optional, up to ${show(taxLeft(order))})` : undefined;
+  const [typed, target, reason] = [amountFields(order, false, taxLabel), targetChoice(order, "payment"), noteInput()];
   const toPack = unshippedUnits(order);
   const restockField = checkboxField("Put the units back on sale", restock);
   const cancelField = checkboxField(`Also cancel the ${unitCount(toPack)} to pack`, cancelToo);
@@ -80,8 +83,7 @@ function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancel
     hasUnsharedDiscount(order) && muted(`The value is the units' share of the total, after the order's discount of ${show(order.discount)}.`),
     field(`Amount (${needsAmount(order, []) ? "" : "optional, "}up to ${show(amountLeft(order))})`, typed.amount),
     excess,
-    typed.lineChoice,
-    order.currency && field(`Tax in the amount (optional, up to ${show(taxLeft(order))})`, typed.tax),
+    ...typed.taxFields,
     cancelField,
     restockField,
     ...target.fields,
@@ -92,13 +94,13 @@ function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancel
 
   const plan: Draft["plan"] = (id) => {
     const terms = checkTerms(order, refundTerms(order, { ...choices(), ...typed.read() }));
-    const { amount, tax, unshipped } = terms;
+    const { amount, unshipped } = terms;
     const lines = terms.lines.map((units) => ({ ...units, restock: restock.checked && order.lines[units.line]!.stock }));
     const cancelsRest = unshipped && restock.checked && picker.isUntouched() && isFull(order.refunds, lines);
     return {
       ...put(order, `refunds/${id}`, {
         lines: cancelsRest || !lines.length ? undefined : lines,
-        ...amountAndTax(order, amount, tax),
+        ...amountAndTax(order, terms),
         reason: reason.value.trim() || (unshipped ? "Cancelled in the office" : "Refunded in the office"),
         unshipped: unshipped || undefined,
         to: target.read(),
@@ -108,7 +110,7 @@ function refundForm(order: Order, entries: Entry[], picker: UnitPicker, isCancel
       effects: present(
         ...describeUnits(order, lines),
         hasStock(order, lines) && (restock.checked ? "The units go back on sale." : "The units do not go back on sale."),
-        taxEffect(order, tax),
+        ...taxEffects(order, terms),
         ...whoPays(order, splitRefund(order, amount, target.read() === "wallet")),
       ),
       done: doneMessage(order, terms),
@@ -138,7 +140,12 @@ export function targetChoice(order: Order, initial: Target) {
   return { fields: isAsked ? [field("Refund to", choice)] : [], read: () => (isAsked && choice.value === "wallet" ? "wallet" : undefined) };
 }
 
-export const amountAndTax = (order: Order, amount: bigint, tax: bigint) => ({ amount: decimal(amount), tax: order.currency ? decimal(tax) : undefined });
+/** The money of a refund, as the request names it. */
+export function amountAndTax(order: Order, { amount, tax, taxes }: RefundMoney) {
+  if (!hasRates(order)) return { amount: decimal(amount), tax: order.currency ? decimal(tax) : undefined };
+  const parts = taxes.map((part) => ({ rate: part.rate, amount: decimal(part.amount), tax: decimal(part.tax) }));
+  return { amount: decimal(amount), taxes: parts.length ? parts : undefined };
+}
 
 const excessWarnings = (order: Order, sums: RefundSums, { lines, amount, value }: Terms): Warning[] => [
   value !== null && amount > value && `${money(amount, order.currency)} is more than the chosen units' value of ${money(value, order.currency)}.`,
@@ -163,7 +170,10 @@ function warnings(order: Order, sums: RefundSums, terms: CheckedTerms) {
   ];
 }
 
-export const taxEffect = (order: Order, tax: bigint) => order.tax !== "0" && `The amount includes ${money(tax, order.currency)} of tax.`;
+export const taxEffects = (order: Order, { tax, taxes }: RefundMoney): string[] =>
+  hasRates(order)
+    ? taxes.map((part) => `${describeRate(order, part)}.`)
+    : present(order.tax !== "0" && `The amount includes ${money(tax, order.currency)} of tax.`);
 
 export const whoPays = ({ currency }: Order, { external_amount, wallet_amount }: Split) =>
   present(

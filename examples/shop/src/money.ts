@@ -8,7 +8,7 @@ const decimalsOf = (currency: string) => fromMinorUnits(1, currency).split(".")[
 
 export const CURRENCY = checkCurrency(process.env.CURRENCY ?? "EUR");
 const DECIMALS = decimalsOf(CURRENCY);
-export const VAT_PERCENT = 20;
+export const VAT_PERCENT = "20";
 /** Stripe refuses a smaller payment. The limit depends on the currency in which your account is paid out. */
 const CARD_AMOUNT_MIN = process.env.CARD_AMOUNT_MIN ?? { EUR: "0.50", GBP: "0.30", JPY: "50", USD: "0.50" }[CURRENCY] ?? "";
 if (!(Number(CARD_AMOUNT_MIN) > 0 && Big(CARD_AMOUNT_MIN).round(DECIMALS).eq(CARD_AMOUNT_MIN))) {
@@ -21,9 +21,6 @@ export const aboutEuros = (euros: string) => Big(euros).times(2).times(CARD_AMOU
 export const sumOf = (amounts: string[]) => amounts.reduce((sum, amount) => sum.plus(amount), Big(0)).toFixed();
 
 export const totalOf = (lines: { price: string; quantity: number }[]) => sumOf(lines.map(({ price, quantity }) => Big(price).times(quantity).toFixed()));
-
-/** The tax that an amount includes. kassa records tax and divides it among refunds, but computes none. */
-export const taxIn = (amount: string) => Big(amount).times(VAT_PERCENT).div(100 + VAT_PERCENT).toFixed(DECIMALS);
 
 /** The wallet pays as much as it can, but leaves the card either nothing or an amount that Stripe accepts. */
 export function walletPartOf(total: string, balance: string): string {

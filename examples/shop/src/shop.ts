@@ -2,7 +2,7 @@
 
 import { isRefused, type Item, type Order } from "kassa-client/exact";
 import { kassa } from "./kassa.js";
-import { aboutEuros, CURRENCY, taxIn, totalOf } from "./money.js";
+import { aboutEuros, CURRENCY, VAT_PERCENT } from "./money.js";
 
 /** Marks this shop's orders, since other programs may sell through the same cluster. */
 export const CHANNEL = "example-shop";
@@ -60,12 +60,10 @@ export async function getBalance(customer: string): Promise<string> {
 
 /**
  * Holds the units and the wallet's part until a card pays the rest. If the wallet pays everything, the order is paid at once.
- * Prices come from kassa, which refuses the order if their sum is not what the customer saw.
+ * Prices come from kassa, which refuses the order if their sum is not what the customer saw. kassa also computes the tax.
  */
 export async function placeOrder(customer: string, id: string, { basket, total, walletAmount, replaces }: Checkout): Promise<Order> {
-  const prices = new Map((await findItems([...basket.keys()])).map(({ sku, price }) => [sku, price]));
-  // kassa refuses a line whose item has no price, so the tax of such a line does not matter.
-  const lines = [...basket].map(([sku, quantity]) => ({ sku, quantity, tax: taxIn(totalOf([{ price: prices.get(sku) ?? "0", quantity }])) }));
+  const lines = [...basket].map(([sku, quantity]) => ({ sku, quantity, tax_rate: VAT_PERCENT }));
   const terms = walletAmount === total
     ? { payment: "wallet" as const }
     : { payment: "external" as const, hold_seconds: HOLD_SECONDS, wallet_amount: walletAmount };
@@ -74,7 +72,7 @@ export async function placeOrder(customer: string, id: string, { basket, total, 
       currency: CURRENCY, lines, tax_included: true, expected_total: total, ship: true, replaces, metadata: { channel: CHANNEL }, ...terms,
     });
   } catch (error) {
-    // The form was sent again after a change of price, and so with another tax. The first order stands.
+    // The form was sent again with another basket. The first order stands.
     if (isRefused(error, "id_reused")) return kassa.getOrder(customer, id);
     throw error;
   }

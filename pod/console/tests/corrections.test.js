@@ -31,7 +31,8 @@ test("a refund that the provider failed to pay is voided, and refunded once more
 
   await prepare("Refund again", { "Refund to": ["wallet"] }, "Refund €23.36?");
   await warns("Go on only if the shop has agreed to give this money back.");
-  assert.equal(await page.locator("dialog .warn").count(), 1);
+  await warns("The voided refund gave €0.00 to the wallet, and this one gives it €23.36.");
+  assert.equal(await page.locator("dialog .warn").count(), 2);
   let isReloaded = false;
   await loseAnswers(() => !isReloaded);
   await Promise.all([page.waitForResponse("**/refunds/*"), press(page, "Confirm")]);

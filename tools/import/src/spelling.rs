@@ -69,6 +69,17 @@ pub fn one_line(name: &str) -> String {
     restore(&name.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
+/// A name without letter case and spaces, and with plain quotes and dashes, which a spreadsheet turns into typographic ones.
+pub fn fold_name(name: &str) -> String {
+    let plain = |c| match c {
+        '‘' | '’' => '\'',
+        '“' | '”' => '"',
+        '–' | '—' => '-',
+        other => other,
+    };
+    lowercase(&one_line(name)).chars().filter(|c| *c != ' ').map(plain).collect()
+}
+
 /// Returns a message if a valid id looks like something else, such as a row of totals or a comment.
 pub fn stray_cell(id: &str) -> Option<&'static str> {
     if TOTALS.iter().any(|total| id.trim_end_matches(':').eq_ignore_ascii_case(total)) {

@@ -11,7 +11,7 @@ use crate::advice::{BY_ADJUSTMENT, BY_HAND};
 use crate::options::Field;
 use crate::report::{Message, Severity, quote};
 use crate::row::{Origin, Row, Wanted};
-use crate::spelling::{lowercase, one_line};
+use crate::spelling::{fold_name, one_line};
 use kassa_contract::level::Level;
 
 impl Case<'_> {
@@ -51,7 +51,7 @@ impl Case<'_> {
         writes: &mut Writes,
     ) -> Decided<()> {
         let has_units = item.total().on_hand > 0;
-        let may_be_other_product = without_case_and_spaces(current) != without_case_and_spaces(&name.value);
+        let may_be_other_product = fold_name(current) != fold_name(&name.value);
         let [sku, old, new] = [self.id, current, &name.value].map(quote);
         // The text names the item, so that each gets a line of its own.
         let report = |finding: String, advice: String| {
@@ -96,8 +96,4 @@ fn advice_after_renaming() -> String {
          slips show the new name, and those of the new product's earlier item, since a count would include their units. \
          Then count the item {BY_ADJUSTMENT}"
     )
-}
-
-fn without_case_and_spaces(name: &str) -> String {
-    lowercase(&one_line(name)).replace(' ', "")
 }

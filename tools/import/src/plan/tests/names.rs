@@ -35,11 +35,12 @@ fn an_item_takes_the_name_if_it_has_none_or_is_a_draft_without_units() {
 }
 
 #[test]
-fn case_spacing_and_names_that_cannot_be_used_are_not_reported() {
+fn case_spacing_typography_and_names_that_cannot_be_used_are_not_reported() {
     let item = "item A, named Café 100g, adjust 9";
     let too_long = format!("a,{},active,A,5", "x".repeat(257));
     let rows = ["a,CAFÉ_100G,active,A,5", "a,Cafe\u{301}__100_g,active,A,5", "a,,active,A,5", &too_long];
     check(NIGHTLY, SHOPIFY, &rows.map(|row| (item, row, "")));
+    check(NIGHTLY, SHOPIFY, &[("item A, named Ann's \"Mug\" - S", "a,Ann’s_“Mug”_–_S,active,A,5", "")]);
     check(NIGHTLY, SHOPIFY, &[(item, "a,Café_10g,active,A,5", "reported: is named")]);
 }
 

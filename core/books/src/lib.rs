@@ -13,7 +13,7 @@
 //! - [`backup`] copies records and ledgers, and [`backup::restore`] builds a new cluster from the copy.
 //! - [`recovery`] makes stock agree with payment after most disks were lost.
 //! - [`trim`] drops old entries.
-//! - [`spill`] sorts more than fits in memory, and a [`period`] limits what a command reads. `windows` reads a range of one
+//! - [`spill`] sorts more than fits in memory, and a [`period`] limits what a command reads. `stretches` reads a range of one
 //!   ledger in bounded memory.
 
 pub mod audit;
@@ -31,11 +31,11 @@ pub mod sales;
 pub mod search;
 pub mod shapes;
 pub mod spill;
+mod stretches;
 mod taxes;
 #[cfg(test)]
 mod tests;
 pub mod trim;
-mod windows;
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
@@ -44,7 +44,7 @@ use kassa_contract::level::Level;
 use kassa_contract::orders::Order;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_shop::ledger::Entry;
-use windows::{Windows, read, seek};
+use stretches::{Stretches, read, seek};
 
 /// The limit that asks a shard for as many entries or accounts as it will send.
 const ALL: u16 = u16::MAX;

@@ -16,7 +16,7 @@ use super::cut::Settled;
 use super::feed::Start;
 use super::period::Period;
 use super::spill::{Scratch, WithScratch};
-use super::windows::WINDOW_PAGES;
+use super::stretches::STRETCH_PAGES;
 use super::*;
 use futures_util::FutureExt;
 use kassa_contract::ledger::LedgerTime;
@@ -334,14 +334,14 @@ fn an_exported_item_never_has_the_version_of_a_change_that_the_export_lacks() {
 }
 
 #[test]
-fn a_long_ledger_is_read_in_order_across_its_windows() {
+fn a_long_ledger_is_read_in_order_across_its_stretches() {
     let (shop, shard) = (Shop::new(), Shard::new(Module::Stock, 0));
     for n in 0..20_000 {
         shop.advance(2_000 + n);
         shop.stock(&stock::Command::Add { key: OpId(100 + u128::from(n)), item: "pen".into(), units: 1 });
     }
     let end = now(head(&shop, shard, LedgerOp::Head)).unwrap().0.end;
-    assert!(end.page() > 3 * WINDOW_PAGES, "{end:?}");
+    assert!(end.page() > 3 * STRETCH_PAGES, "{end:?}");
     let mut times = Vec::new();
     let note = |_, entry: Entry| {
         times.push(entry.time.0);

@@ -2,7 +2,7 @@
 
 use super::audit::{Verdict, audit, audit_cut};
 use super::cut::Settled;
-use super::{Cluster, Result, Windows, all_shards, head, seek};
+use super::{Cluster, Result, Stretches, all_shards, head, seek};
 use futures_util::future::try_join_all;
 use kassa_contract::ledger::{LedgerOp, LedgerTime};
 use kassa_protocols::ids::Shard;
@@ -57,8 +57,8 @@ pub async fn preview(
         // A trim drops only whole pages, so some entries that were already trimmed may still be stored. Do not count those
         // entries again.
         let counts_from = seek(cluster, shard, head.trimmed).await?.0;
-        let mut windows = Windows::new(shard, head.floor..end);
-        while let Some(entries) = windows.next(cluster).await? {
+        let mut stretches = Stretches::new(shard, head.floor..end);
+        while let Some(entries) = stretches.next(cluster).await? {
             for (at, stored) in entries {
                 preview.entries += u64::from(at >= counts_from);
                 preview.bytes += if at.page() < end.page() { stored.len() as u64 + 1 } else { 0 };

@@ -146,7 +146,7 @@ pub struct Limits {
     /// The approximate size limit of one chunk of a snapshot, and of one answer with carts.
     pub copy_part_bytes: usize,
     /// The most unacknowledged chunks of a snapshot for a near peer. A distant peer may get more.
-    pub copy_window: u32,
+    pub chunks_in_flight_max: u32,
     /// The bounds of the window that limits the replicated data in flight to each peer. The upper bound must leave room in the
     /// link's queue for the largest message.
     pub in_flight_bytes_min: usize,
@@ -215,7 +215,7 @@ impl Default for Limits {
             // Eight chunks of 256 KiB put 2 MiB of a snapshot in flight. That keeps a link of 1 Gbit/s busy for a round trip of
             // 10 ms, and gives neither pod much work in one round.
             copy_part_bytes: 256 << 10,
-            copy_window: 8,
+            chunks_in_flight_max: 8,
             // A link of 2 Mbit/s carries the smallest window in 33 ms. The largest carries 400 Mbit/s at a round trip of 300 ms.
             in_flight_bytes_min: 8 << 10,
             in_flight_bytes_max: 16 << 20,

@@ -208,7 +208,6 @@ impl Machine for Cluster {
     type Command = Command;
     type Query = !;
     type Outcome = Outcome;
-    type Event = !;
 
     fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {
         let (version, view) = (self.plan.version, &mut *cx.records);

@@ -9,25 +9,20 @@ use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use serde::de::DeserializeOwned;
 
-/// The environment in which a command is applied. `E` is the type of the events that the command may emit.
-pub struct Context<'a, E = !> {
+/// The environment in which a command is applied.
+pub struct Context<'a> {
     pub records: &'a mut State,
-    emitted: &'a mut Vec<E>,
 }
 
-impl<'a, E> Context<'a, E> {
-    pub const fn new(records: &'a mut State, emitted: &'a mut Vec<E>) -> Self {
-        Self { records, emitted }
+impl<'a> Context<'a> {
+    pub const fn new(records: &'a mut State) -> Self {
+        Self { records }
     }
 
     /// The time of the log entry that holds the command. All replicas see the same.
     #[must_use]
     pub const fn time(&self) -> ShardTime {
         self.records.time
-    }
-
-    pub fn emit(&mut self, event: E) {
-        self.emitted.push(event);
     }
 
     /// Runs `rule` at most once for this idempotency key and this incarnation of the item or user that the request
@@ -136,10 +131,10 @@ mod tests {
     #[test]
     fn a_key_repeats_an_answer_and_not_a_refusal() {
         let (mut state, mut runs) = (state(), Vec::new());
-        let mut cx = Context::new(&mut state, &mut runs);
+        let mut cx = Context::new(&mut state);
         let mut run = |incarnation, result| {
-            cx.once(OpId(7), Incarnation(incarnation), |cx| {
-                cx.emit(incarnation);
+            cx.once(OpId(7), Incarnation(incarnation), |_| {
+                runs.push(incarnation);
                 result
             })
         };

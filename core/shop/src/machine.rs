@@ -27,8 +27,6 @@ pub trait Machine: Default {
     type Query;
     /// The result of a command or a query. The default value is a bare acknowledgement.
     type Outcome: Clone + Debug + Default;
-    /// A notification from a rule to the pod. Every replica emits it.
-    type Event;
     /// The table, if any, whose changed records are reported to the node. Payment uses this so that the node can copy
     /// new receipts into the carts.
     const WATCHED: Option<u8> = None;
@@ -37,7 +35,7 @@ pub trait Machine: Default {
     const DEFERRED: &[u8] = &[];
 
     /// Applies one command. All checks come before the first change, so a refusal changes nothing.
-    fn apply(&mut self, cx: &mut Context<Self::Event>, command: &Self::Command) -> Self::Outcome;
+    fn apply(&mut self, cx: &mut Context, command: &Self::Command) -> Self::Outcome;
 
     fn query(&self, view: &mut impl View, query: &Self::Query) -> Self::Outcome;
 
@@ -56,9 +54,9 @@ pub trait Machine: Default {
         None
     }
 
-    /// Applies one command outside of a pod, and drops any events that the command emits.
+    /// Applies one command outside of a pod.
     fn execute(&mut self, command: &Self::Command, state: &mut State) -> Self::Outcome {
-        self.apply(&mut Context::new(state, &mut Vec::new()), command)
+        self.apply(&mut Context::new(state), command)
     }
 
     /// Rebuilds the machine's in-memory state from the records.
@@ -185,9 +183,8 @@ mod tests {
         type Command = ();
         type Query = ();
         type Outcome = ();
-        type Event = ();
         const DEFERRED: &[u8] = b"l";
-        fn apply(&mut self, _: &mut Context<()>, (): &()) {}
+        fn apply(&mut self, _: &mut Context, (): &()) {}
         fn query(&self, _: &mut impl View, (): &()) {}
         fn rebuild(&mut self, view: &State) {
             self.0 = from_pages(b'l', view);

@@ -448,7 +448,6 @@ impl Machine for Stock {
     type Command = Command;
     type Query = Query;
     type Outcome = Outcome;
-    type Event = !;
     const DEFERRED: &[u8] = &[RESERVATIONS, WATERMARKS, PURPOSES, delivery::TABLE, ledger::HEAD];
 
     fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {

@@ -162,8 +162,7 @@ impl Terms {
     #[must_use]
     pub fn at(mut self, level: Level) -> Self {
         if level > Level::FIRST {
-            // The value includes advice for the operator, because kassa 0.1.0 prints the value when it refuses the link.
-            self.0.insert(LEVEL.to_owned(), format!("{level} (it needs a newer kassa than 0.1.0)"));
+            self.0.insert(LEVEL.to_owned(), level.to_string());
         }
         self
     }
@@ -181,8 +180,11 @@ impl Terms {
     #[must_use]
     pub fn having_left(mut self, has_left: bool) -> Self {
         if let Some(value) = self.0.get_mut(LEVEL) {
-            value.truncate(value.trim_end_matches(HAS_LEFT).len());
-            value.push_str(if has_left { HAS_LEFT } else { "" });
+            // The level ends at the first space.
+            value.truncate(value.find(' ').unwrap_or(value.len()));
+            if has_left {
+                value.extend([" ", HAS_LEFT]);
+            }
         }
         self
     }

@@ -46,7 +46,7 @@ mod types;
 
 pub use compare::{ASKED_MIN, LARGE_BUCKETS};
 pub use journal::JOURNAL_ENTRIES_MAX;
-pub use stream::{EDITS_PENDING_MAX, WINDOW_ENTRIES};
+pub use stream::{EDITS_PENDING_MAX, UNACKNOWLEDGED_ENTRIES_MAX};
 pub use types::{
     BUCKETS, Compare, Compared, Cursor, Durable, Event, Item, Merged, Message, Record, Sets, bucket_of,
     entity_seed, item_digest,

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 
 /// The most unanswered edits; further edits are refused. This is more than a majority can sync in a second.
 pub const EDITS_PENDING_MAX: usize = 8_192;
-/// The flow-control window: sending to a peer pauses at this many unacknowledged journal entries.
-pub const WINDOW_ENTRIES: usize = 1_024;
+/// Sending to a peer pauses at this many unacknowledged journal entries.
+pub const UNACKNOWLEDGED_ENTRIES_MAX: usize = 1_024;
 
 /// The most journal entries in one message to a lagging peer.
 const RUN_ENTRIES_MAX: usize = 256;
@@ -46,7 +46,7 @@ impl Replica {
         self.pending.push_back(Pending { seq, ballot });
         for (&pod, peer) in &mut self.peers {
             let is_next = peer.up && peer.sent == prev && !peer.awaits_batch;
-            if !is_next || self.journal.between(peer.acked, peer.sent) >= WINDOW_ENTRIES {
+            if !is_next || self.journal.between(peer.acked, peer.sent) >= UNACKNOWLEDGED_ENTRIES_MAX {
                 continue;
             }
             if peer.acked == peer.sent {
@@ -213,7 +213,7 @@ impl Replica {
         self.stream(pod);
     }
 
-    /// Makes one batch of journal entries due for a lagging peer, if the window allows. The next batch follows an
+    /// Makes one batch of journal entries due for a lagging peer, if few are unacknowledged. The next batch follows an
     /// acknowledgement.
     pub(super) fn stream(&mut self, pod: PodId) {
         let Some(peer) = self.peers.get_mut(&pod).filter(|peer| peer.up) else { return };
@@ -222,7 +222,9 @@ impl Replica {
             // The peer needs entries that the journal has dropped, so tell it to catch up by comparing digests. `sent`
             // does not advance, so `Behind` is repeated after the next timeout or acknowledgement.
             self.out.send.push((pod, Message::Behind { seq: self.journal.floor() }));
-        } else if peer.sent < self.seq && self.journal.between(peer.acked, peer.sent) < WINDOW_ENTRIES {
+        } else if peer.sent < self.seq
+            && self.journal.between(peer.acked, peer.sent) < UNACKNOWLEDGED_ENTRIES_MAX
+        {
             peer.awaits_batch = true;
         }
     }

@@ -240,7 +240,7 @@ impl Replica {
 
     /// The records that a checkpoint does not cover: the promise and the unchosen tail. Once they are logged again, all
     /// older records can be truncated. Replaying them on `new(durable())` gives an equivalent replica.
-    pub fn retained_log(&self) -> impl Iterator<Item = Record> {
+    pub fn records_to_relog(&self) -> impl Iterator<Item = Record> {
         let applied = self.log.applied();
         let entries: Vec<Entry> = self.log.tail().iter().cloned().collect();
         let tail = (!entries.is_empty()).then(|| Record::Adopted { ballot: self.accepted, applied, entries });

@@ -12,7 +12,7 @@ use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
 
-const COPY_WINDOW: u32 = 3;
+const CHUNKS_IN_FLIGHT_MAX: u32 = 3;
 /// The thinnest link carries this in about 30 ms, as it does with a real pod's smallest window.
 const IN_FLIGHT_BYTES_MIN: usize = 1 << 10;
 
@@ -118,7 +118,7 @@ pub fn recover(
             orders_large_buckets: 4,
             history_bytes_max: scenario.history_bytes_max,
             copy_part_bytes: scenario.copy_part_bytes,
-            copy_window: COPY_WINDOW,
+            chunks_in_flight_max: CHUNKS_IN_FLIGHT_MAX,
             retained_bytes_max,
             walks_bytes_max,
             in_flight_bytes_min: IN_FLIGHT_BYTES_MIN,

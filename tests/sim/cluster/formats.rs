@@ -127,7 +127,7 @@ impl Formats {
         let logged =
             Logged::unpack(commit.position, &commit.record).expect("a record that was written decodes");
         let mut changes = commit.tables.iter().flat_map(|(_, changes)| changes);
-        logged.records.iter().chain(&logged.retained).all(|(shard, record)| self.has_record(*shard, record))
+        logged.records.iter().chain(&logged.relogged).all(|(shard, record)| self.has_record(*shard, record))
             && changes.all(|(shard, change)| self.has_change(*shard, change))
     }
 

@@ -9,7 +9,7 @@ use super::format::{Copied, Entries, File, History, Node, Part, Tail, Trim};
 use super::index::{self, Tree};
 use super::{Result, Sizes, Target};
 use crate::cut::{Closed, Cut};
-use crate::{Cluster, Windows, all_shards, heads, seek, stored_bytes, unexpected};
+use crate::{Cluster, Stretches, all_shards, heads, seek, stored_bytes, unexpected};
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, Position};
@@ -20,7 +20,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// Two shards are copied at a time, so that reading from the cluster overlaps with writing to the backup.
 const SHARDS_AT_ONCE: usize = 2;
-/// How many shards are read at a time for the tail. Each may take a few windows more than the tail has room for.
+/// How many shards are read at a time for the tail. Each may take a few stretches more than the tail has room for.
 const TAIL_SHARDS_AT_ONCE: usize = 8;
 
 /// Returns the end position of each ledger at this cut, and a hash of its last entry. [`are_continued`] later uses these to
@@ -29,7 +29,7 @@ pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
     let end = async |(&shard, Closed { head, .. }): (&Shard, &Closed)| {
         let from = Position::of_page(Position(head.end.0.saturating_sub(1)).page()).max(head.floor);
         let mut copied = Copied { epoch: head.epoch, end: head.end, last: None };
-        let mut last_page = Windows::new(shard, from..head.end);
+        let mut last_page = Stretches::new(shard, from..head.end);
         while let Some(entries) = last_page.next(cluster).await? {
             copied.advance(head.end, &entries);
         }
@@ -181,9 +181,9 @@ async fn read_few(
 ) -> Result<Option<Tail>> {
     let taken = Cell::new(0);
     let read = async |(copied, &(shard, end)): (&Copied, &(Shard, Position))| {
-        let (mut windows, mut entries) = (Windows::new(shard, copied.end..end), Entries::new());
+        let (mut stretches, mut entries) = (Stretches::new(shard, copied.end..end), Entries::new());
         while taken.get() <= room
-            && let Some(more) = windows.next(cluster).await?
+            && let Some(more) = stretches.next(cluster).await?
         {
             taken.set(taken.get() + stored_bytes(&more) as u64);
             entries.extend(more);
@@ -228,11 +228,12 @@ async fn seal_shard(
     mut entries: Entries,
     sizes: Sizes,
 ) -> Result<Vec<Node>> {
-    let (mut tree, mut windows) = (Tree::new("ledgers", shard, sizes), Windows::new(shard, copied.end..end));
-    while windows.position() < end || !entries.is_empty() {
-        entries.extend(windows.next(cluster).await?.unwrap_or_default());
-        if windows.position() >= end || stored_bytes(&entries) >= sizes.part_bytes {
-            copied.advance(windows.position(), &entries);
+    let (mut tree, mut stretches) =
+        (Tree::new("ledgers", shard, sizes), Stretches::new(shard, copied.end..end));
+    while stretches.position() < end || !entries.is_empty() {
+        entries.extend(stretches.next(cluster).await?.unwrap_or_default());
+        if stretches.position() >= end || stored_bytes(&entries) >= sizes.part_bytes {
+            copied.advance(stretches.position(), &entries);
             if let Some(&(last, _)) = entries.last() {
                 let file = files.write(&tree.folder, &entries).await?;
                 tree.push(files, Node::of_data(Part { shard, last: Some(last), file })).await?;

@@ -3,7 +3,7 @@
 use super::{lookups, positions};
 use crate::cut::Settled;
 use crate::period::Period;
-use crate::{Cluster, Result, Windows, decode, shapes};
+use crate::{Cluster, Result, Stretches, decode, shapes};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderName, Payment, Ref};
 use kassa_contract::request::UserId;
@@ -34,8 +34,8 @@ pub async fn each_entry_row(
     period: Period,
     mut each: impl FnMut(EntryRow) -> bool,
 ) -> Result<()> {
-    let mut windows = Windows::new(shard, positions(cluster, settled, shard, period).await?);
-    while let Some(found) = windows.next(cluster).await? {
+    let mut stretches = Stretches::new(shard, positions(cluster, settled, shard, period).await?);
+    while let Some(found) = stretches.next(cluster).await? {
         let decoded = found.into_iter().map(|(at, stored)| decode(shard, at, &stored));
         let mut entries = decoded.collect::<Result<Vec<_>>>()?;
         entries.retain(|entry| super::is_exported(settled, entry));

@@ -107,12 +107,12 @@ fn a_read_of_few_entries_gets_few_bytes() {
 }
 
 #[test]
-fn windows_stay_small_and_skip_nothing_where_large_orders_follow_small_ones() {
+fn stretches_stay_small_and_skip_nothing_where_large_orders_follow_small_ones() {
     let counts = [vec![40; 600], vec![LINES_MAX; 70], vec![40; 600]].concat();
     let shop = Metered::with_orders(counts.clone());
     let head = now(head(&shop, PAYMENT, LedgerOp::Head)).unwrap().0;
-    let (mut windows, mut seen) = (Windows::new(PAYMENT, Position(0)..head.end), Vec::new());
-    while let Some(found) = now(windows.next(&shop)).unwrap() {
+    let (mut stretches, mut seen) = (Stretches::new(PAYMENT, Position(0)..head.end), Vec::new());
+    while let Some(found) = now(stretches.next(&shop)).unwrap() {
         assert!(stored_bytes(&found) < BYTES_MAX);
         seen.extend(order_times(found.iter().map(|(_, stored)| Entry::decode(stored).unwrap())));
     }

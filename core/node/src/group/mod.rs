@@ -65,7 +65,6 @@ pub enum Output<M: Machine, T> {
     Abandoned(T),
     /// The command was taken back before it was proposed, and will never be applied.
     Withdrawn(T),
-    Emitted(M::Event),
     /// This pod has become the leader under this ballot, and may serve requests.
     Leading(Ballot),
     /// This pod has lost leadership. Each open command and read has already been reported as `Abandoned`.
@@ -246,12 +245,8 @@ impl<M: Machine, T> Group<M, T> {
     fn apply(&mut self, index: u64, entry: &paxos::Entry) {
         let paxos::Body::Commands(commands) = &entry.body else { return };
         self.state.time = entry.time;
-        let mut emitted = Vec::new();
         let mut execute = |command: &M::Command, waiter: Option<T>| {
-            let outcome = self.machine.apply(&mut Context::new(&mut self.state, &mut emitted), command);
-            if !emitted.is_empty() {
-                self.outputs.extend(emitted.drain(..).map(Output::Emitted));
-            }
+            let outcome = self.machine.apply(&mut Context::new(&mut self.state), command);
             if let Some(waiter) = waiter {
                 self.outputs.push_back(Output::Outcome(waiter, outcome));
             }

@@ -220,7 +220,6 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
                 Output::Outcome(waiter, outcome) => self.finish(waiter, outcome),
                 Output::Abandoned(waiter) => self.abandon(waiter).map(Output::Abandoned),
                 Output::Withdrawn(waiter) => self.abandon(waiter).map(Output::Withdrawn),
-                Output::Emitted(event) => Some(Output::Emitted(event)),
                 Output::Leading(ballot) => {
                     self.group.out.counts.elected(self.group.shard.module);
                     self.admission.lead(ballot);

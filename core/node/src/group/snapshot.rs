@@ -37,8 +37,8 @@ impl<M: Machine, T> Snapshots for Group<M, T> {
 
     fn checkpoint(&mut self, position: u64) -> Vec<Change> {
         self.save_deferred();
-        for record in self.replica.retained_log() {
-            self.out.retain(self.shard, Record::Paxos(record));
+        for record in self.replica.records_to_relog() {
+            self.out.relog(self.shard, Record::Paxos(record));
         }
         self.replica.checkpointed(self.replica.applied());
         let durable = self.replica.durable();

@@ -22,7 +22,7 @@ pub(super) enum Effect {
     SendBeforeSync(PodId, Message),
     SendAfterSync(PodId, Message),
     Log(Shard, Record),
-    Retain(Shard, Record),
+    Relog(Shard, Record),
     Mark(u64, Stage),
     Read(Box<DiskRead>),
 }
@@ -53,7 +53,7 @@ impl Effects {
     }
     /// Writes an older record, such as a Paxos promise, to the log again. The shard's checkpoint does not replace that record,
     /// and the part of the log that has the original is about to be deleted.
-    pub fn retain(&mut self, shard: Shard, record: Record) {
-        self.gathered.push(Effect::Retain(shard, record));
+    pub fn relog(&mut self, shard: Shard, record: Record) {
+        self.gathered.push(Effect::Relog(shard, record));
     }
 }

@@ -29,10 +29,10 @@ pub struct RoundBuffer {
     late: BundleBuffer<6>,
     replies: Vec<(ClientId, Reply)>,
     reads: Vec<DiskRead>,
-    /// The new log records of this round. `retained` has copies of older records, such as Paxos promises, which must survive when
+    /// The new log records of this round. `relogged` has copies of older records, such as Paxos promises, which must survive when
     /// a checkpoint lets the old part of the log be deleted.
     records: Records,
-    retained: Records,
+    relogged: Records,
     /// Whether this round's log records must be synced, because a message may depend on them.
     needs_sync: bool,
     trace: Trace,
@@ -147,11 +147,11 @@ impl RoundBuffer {
     pub fn forget_logs(&mut self, shard: Shard) {
         self.records.retain(|(logged, _)| *logged != shard);
     }
-    /// Removes and returns what this round must write to the pod's log, as `(new records, retained records, needs a sync)`.
-    /// Retained records are copies of older ones, such as Paxos promises and unapplied entries. A checkpoint does not contain
+    /// Removes and returns what this round must write to the pod's log, as `(new records, relogged records, needs a sync)`.
+    /// Relogged records are copies of older ones, such as Paxos promises and unapplied entries. A checkpoint does not contain
     /// them, so they must be logged again before the old part of the log is deleted.
     pub fn take_logged(&mut self) -> (Records, Records, bool) {
-        (take_with_room(&mut self.records), take(&mut self.retained), take(&mut self.needs_sync))
+        (take_with_room(&mut self.records), take(&mut self.relogged), take(&mut self.needs_sync))
     }
     /// Moves a shard's messages, log records and reads into this round. This runs several times a round for each shard, so the
     /// test for an empty list is inlined.
@@ -174,7 +174,7 @@ impl RoundBuffer {
                     self.needs_sync = true;
                     self.records.push((shard, record));
                 }
-                Effect::Retain(shard, record) => self.retained.push((shard, record)),
+                Effect::Relog(shard, record) => self.relogged.push((shard, record)),
             }
         }
     }

@@ -40,7 +40,7 @@ impl Turns {
         Self {
             peer,
             chunk_bytes_max: limits.copy_part_bytes,
-            chunks_left: limits.copy_window,
+            chunks_left: limits.chunks_in_flight_max,
             answering: None,
         }
     }

@@ -55,11 +55,11 @@ impl Wal {
         }
         let position = self.log.next;
         let tables = checkpoints(&due, &cleared, position, shards, rollback, out);
-        let (records, retained, needs_sync) = out.take_logged();
+        let (records, relogged, needs_sync) = out.take_logged();
         if records.is_empty() && tables.is_empty() && !rollback.is_overdue(now) {
             return None;
         }
-        for (shard, _) in records.iter().chain(&retained) {
+        for (shard, _) in records.iter().chain(&relogged) {
             shards.coverage_mut(*shard).into_iter().for_each(|coverage| coverage.need(position));
         }
         // Decide whether the next round must wait until this log record is synced. It must after a checkpoint, which drops
@@ -73,7 +73,7 @@ impl Wal {
             self.log.tables_written(position - 1);
         }
         let (mut written, cut_below) = (self.log.written, self.log.covered.take());
-        let record = Logged { reached: rollback.reached(), written, records, retained }.pack();
+        let record = Logged { reached: rollback.reached(), written, records, relogged }.pack();
         self.log.keep(position, self.limits.log_bytes_of(&record));
         if !tables.is_empty() {
             for (store, at) in STORES.into_iter().zip(&mut written) {

@@ -63,7 +63,8 @@ pub struct Logged {
     pub records: Vec<(Shard, Record)>,
     /// Copies of older records that this round's checkpoints do not replace, such as Paxos promises. A restart uses a copy only
     /// if its shard's checkpoint reached the disk. Otherwise the original is still in the log.
-    pub retained: Vec<(Shard, Record)>,
+    #[serde(rename = "retained")]
+    pub relogged: Vec<(Shard, Record)>,
 }
 
 /// Why a log record cannot be read.

@@ -100,12 +100,12 @@ impl Wal {
         rollback: &mut RollbackCheck,
     ) -> Result<(), LogError> {
         self.log.keep(position, self.limits.log_bytes_of(packed));
-        let Logged { reached, written, records, retained } = Logged::unpack(position, packed)?;
+        let Logged { reached, written, records, relogged } = Logged::unpack(position, packed)?;
         rollback.recover(reached);
-        // Replay `records` if the shard's checkpoint is older than this log record. `retained` has copies of older records, made
+        // Replay `records` if the shard's checkpoint is older than this log record. `relogged` has copies of older records, made
         // for a checkpoint in the same round. Replay those only if that checkpoint reached the disk. If it did not, the originals
         // are still earlier in the log.
-        for (records, wanted) in [(records, 0..position), (retained, position..position + 1)] {
+        for (records, wanted) in [(records, 0..position), (relogged, position..position + 1)] {
             for (shard, record) in records {
                 if shards.coverage_mut(shard).is_some_and(|coverage| wanted.contains(&coverage.covered)) {
                     shards.recover(position, shard, record).ok_or(LogError::Undecodable { position })?;

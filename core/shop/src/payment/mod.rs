@@ -545,7 +545,6 @@ impl Machine for Payments {
     type Command = Command;
     type Query = Query;
     type Outcome = Outcome;
-    type Event = !;
     const DEFERRED: &[u8] =
         &[UNFINISHED, delivery::TABLE, holds::EXPIRIES, ledger::HEAD, index::HEAD, index::DIRECTORY];
     /// The node copies receipts from this table into the carts.

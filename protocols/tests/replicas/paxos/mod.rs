@@ -20,7 +20,7 @@
 //! | another ballot's commit index believed | script `tail`, oracle: replicas differ |
 //! | accepts over a gap | script `catch_up` |
 //! | Prepare before the fsync | script `candidate_crash` |
-//! | retained log without part of the tail | assertion in `recover` |
+//! | relogged records without part of the tail | assertion in `recover` |
 //! | a leader that is cut off stays | scripts `chain`, `cut_off`; random: no progress under partial cuts |
 //! | grants although it hears the leader | scripts |
 //! | lets others go first for ever | script `cut_off`; random: no progress under partial cuts |

@@ -27,26 +27,26 @@ enum Command {
 }
 
 #[derive(Default)]
-struct Alarm(Option<LedgerTime>);
+struct Alarm {
+    due: Option<LedgerTime>,
+    /// When the alarm has rung.
+    rung: Vec<LedgerTime>,
+}
 
 impl Machine for Alarm {
     type Command = Command;
     type Query = ();
     type Outcome = kassa_shop::stock::Outcome;
-    /// How late the alarm has rung.
-    type Event = Span;
 
-    fn apply(&mut self, cx: &mut Context<Span>, command: &Command) -> Self::Outcome {
+    fn apply(&mut self, cx: &mut Context, command: &Command) -> Self::Outcome {
         match *command {
             Command::Ring(now) => {
-                if let Some(due) = self.0.take_if(|due| *due <= now) {
-                    cx.emit(Span::from_millis(now.0 - due.0));
-                }
+                self.rung.extend(self.due.take_if(|due| *due <= now).map(|_| now));
                 Self::Outcome::default()
             }
-            Command::Set(_) if self.0.is_some() => Err(Refusal::PaymentMismatch).into(),
+            Command::Set(_) if self.due.is_some() => Err(Refusal::PaymentMismatch).into(),
             Command::Set(due) => {
-                self.0 = Some(due);
+                self.due = Some(due);
                 save(cx.records, b"d", &due.0);
                 Ok(Answer::Loaded(due.0)).into()
             }
@@ -58,7 +58,7 @@ impl Machine for Alarm {
     }
 
     fn next_deadline(&self, now: LedgerTime) -> Option<(LedgerTime, Command)> {
-        self.0.map(|due| (due, Command::Ring(now)))
+        self.due.map(|due| (due, Command::Ring(now)))
     }
 
     fn rebuild(&mut self, _: &State) {}
@@ -69,7 +69,6 @@ struct Pod {
     out: RoundBuffer,
     now: Time,
     responses: Vec<Response>,
-    rung: Vec<(Time, Span)>,
 }
 
 impl Pod {
@@ -96,10 +95,10 @@ impl Pod {
         let setup = Setup { config: &config, tables: &(Arc::new(()) as Arc<dyn Disk>), now: Time(0) };
         let (shard, holding) = (Shard::new(Module::Stock, 0), Holding::first(vec![ME]));
         let mut group =
-            Group::new(setup, shard, Protocol::Paxos, holding, Members::first(&[ME]), Alarm(None));
+            Group::new(setup, shard, Protocol::Paxos, holding, Members::first(&[ME]), Alarm::default());
         group.step(&|replica| replica.recovered(Time(0)));
         let (service, out) = (Service::new(group), RoundBuffer::new(ME));
-        let mut pod = Self { service, out, now: Time(0), responses: Vec::new(), rung: Vec::new() };
+        let mut pod = Self { service, out, now: Time(0), responses: Vec::new() };
         pod.run_for(Span::from_millis(2_000));
         assert!(pod.service.is_leading());
         pod
@@ -116,11 +115,7 @@ impl Pod {
                 let Message::Paxos { message, .. } = message else { panic!("{message:?}") };
                 self.service.group_mut().handle(self.now, ME, message);
             }
-            while let Some(output) = self.service.poll() {
-                if let Output::Emitted(late) = output {
-                    self.rung.push((self.now, late));
-                }
-            }
+            while self.service.poll().is_some() {}
             self.service.group_mut().tick(self.now);
             self.service.tick(self.now, Some(self.clock()), true);
             self.service.group_mut().flush(self.now);
@@ -158,13 +153,12 @@ fn refused(refusal: Refusal) -> [Response; 1] {
 fn a_deadline_is_met_once_on_an_idle_shard() {
     let (mut pod, delay) = (Pod::leading(), Span::from_millis(3_500));
     let due = LedgerTime(pod.clock().0 + delay.as_millis());
-    let set_at = pod.now;
     assert_eq!(pod.call(1, Access::Write(Command::Set(due))), done(due));
     assert!(pod.service.next_wakeup() <= pod.now + Span::from_millis(CLOCK_READ_EVERY_MS));
     pod.run_for(Span::from_millis(9_000));
-    let [(at, late)] = pod.rung[..] else { panic!("{:?}", pod.rung) };
-    assert!((delay..Span(delay.0 + 20 * STEP.0)).contains(&at.since(set_at)), "{at:?}");
-    assert!(late <= Span(5 * STEP.0), "{late:?}");
+    let rung = &pod.service.machine().rung;
+    let [at] = rung[..] else { panic!("{rung:?}") };
+    assert!((due.0..=due.0 + 5 * STEP.as_millis()).contains(&at.0), "{at:?}");
     assert_eq!(pod.service.next_wakeup(), Time::NEVER);
 }
 

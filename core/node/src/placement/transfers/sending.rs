@@ -16,8 +16,8 @@ use std::collections::{BTreeMap, VecDeque};
 /// A snapshot is abandoned if the receiver has got its chunks, and acknowledges none for this long. Acknowledgements travel on a
 /// separate connection, which may break without the sender noticing. The time-out is long because a disk may stall for seconds.
 const SILENCE_MAX: Span = Span::from_millis(10_000);
-/// For each such span of a link's round trip, `copy_window` more chunks may be unacknowledged.
-const COPY_WINDOW_LASTS: Span = Span::from_millis(10);
+/// For each such span of a link's round trip, `chunks_in_flight_max` more chunks may be unacknowledged.
+const CHUNKS_IN_FLIGHT_LAST: Span = Span::from_millis(10);
 
 pub struct Sending {
     limits: Limits,
@@ -109,7 +109,10 @@ impl Sending {
         // The receiver may refuse the snapshot, so the first chunk goes alone.
         let chunks_max = match current.acknowledged {
             0 => 1,
-            _ => u64::from(self.limits.copy_window) * (1 + window.distance().0 / COPY_WINDOW_LASTS.0),
+            _ => {
+                u64::from(self.limits.chunks_in_flight_max)
+                    * (1 + window.distance().0 / CHUNKS_IN_FLIGHT_LAST.0)
+            }
         };
         !current.is_sent() && u64::from(current.sent - current.acknowledged) < chunks_max
     }

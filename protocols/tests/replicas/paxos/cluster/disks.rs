@@ -129,12 +129,15 @@ impl Cluster {
         let replica = pod.replica.as_mut().expect("it is up");
         pod.disk.checkpoint = replica.durable();
         pod.disk.tables.clone_from(&pod.state);
-        pod.disk.log = replica.retained_log().collect();
+        pod.disk.log = replica.records_to_relog().collect();
         replica.checkpointed(replica.applied());
         let replica = replica.clone();
         let again = pod.restored(now);
         assert_eq!(again.durable(), replica.durable());
         assert_eq!(again.members(), replica.members());
-        assert!(again.retained_log().eq(replica.retained_log()), "the retained log makes an equal replica");
+        assert!(
+            again.records_to_relog().eq(replica.records_to_relog()),
+            "the relogged records make an equal replica"
+        );
     }
 }

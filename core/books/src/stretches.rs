@@ -1,8 +1,8 @@
 //! Reads a range of one shard's ledger, in bounded memory.
 //!
-//! A ledger is stored in pages, and a *window* is as many pages as one answer can hold. A busy leader is slow to answer, so
-//! several windows are requested at once. But a page that ends with a large order is a hundred times the usual size. So a window
-//! also ends at a number of bytes, and such a ledger is read one window at a time.
+//! A ledger is stored in pages, and a *stretch* is as many pages as one answer can hold. A busy leader is slow to answer, so
+//! several stretches are requested at once. But a page that ends with a large order is a hundred times the usual size. So a stretch
+//! also ends at a number of bytes, and such a ledger is read one stretch at a time.
 
 use super::{ALL, ATTEMPTS_MAX, Cluster, Entries, Error, Result, decode, entries, stored_bytes, unexpected};
 use bytes::Bytes;
@@ -12,24 +12,24 @@ use kassa_protocols::ids::Shard;
 use kassa_shop::ledger::{self, Entry, READ_BYTES_MAX};
 use std::ops::Range;
 
-pub(crate) const WINDOW_PAGES: u64 = ledger::PAGES_MAX as u64;
-/// The most windows that are requested at once.
-const WINDOWS_MAX: usize = 8;
+pub(crate) const STRETCH_PAGES: u64 = ledger::PAGES_MAX as u64;
+/// The most stretches that are requested at once.
+const STRETCHES_MAX: usize = 8;
 /// How many entries a seek asks for at a time. A usual page has fewer. The limit keeps the answers small, since all shards
 /// may be searched at once.
 const SEEK_ENTRIES: u16 = 128;
 
 type Stored = Vec<(Position, Bytes)>;
 
-pub(crate) struct Windows {
+pub(crate) struct Stretches {
     shard: Shard,
     unread: Range<Position>,
-    /// How many windows are requested next. The number starts at one, because the caller may stop early, and doubles while
-    /// the windows fit into their bytes.
+    /// How many stretches are requested next. The number starts at one, because the caller may stop early, and doubles while
+    /// the stretches fit into their bytes.
     at_once: usize,
 }
 
-impl Windows {
+impl Stretches {
     pub const fn new(shard: Shard, range: Range<Position>) -> Self {
         Self { shard, unread: range, at_once: 1 }
     }
@@ -46,16 +46,16 @@ impl Windows {
         }
         let (mut from, mut reads) = (self.unread.start, Vec::new());
         while from < self.unread.end && reads.len() < self.at_once {
-            let until = Position::of_page(from.page() + WINDOW_PAGES).min(self.unread.end);
-            reads.push(read_window(cluster, self.shard, std::mem::replace(&mut from, until)..until));
+            let until = Position::of_page(from.page() + STRETCH_PAGES).min(self.unread.end);
+            reads.push(read_stretch(cluster, self.shard, std::mem::replace(&mut from, until)..until));
         }
-        self.at_once = WINDOWS_MAX.min(2 * self.at_once);
+        self.at_once = STRETCHES_MAX.min(2 * self.at_once);
         let mut found = Vec::new();
         for (entries, rest) in try_join_all(reads).await? {
             found.extend(entries);
             self.unread.start = rest.start.min(rest.end);
             if !rest.is_empty() {
-                // The later windows do not continue these entries, and are read again.
+                // The later stretches do not continue these entries, and are read again.
                 self.at_once = 1;
                 break;
             }
@@ -64,19 +64,19 @@ impl Windows {
     }
 }
 
-/// Reads a window to its end, or until its entries reach [`READ_BYTES_MAX`]. Also returns the part that is left unread.
-async fn read_window(
+/// Reads a stretch to its end, or until its entries reach [`READ_BYTES_MAX`]. Also returns the part that is left unread.
+async fn read_stretch(
     cluster: &impl Cluster,
     shard: Shard,
-    mut window: Range<Position>,
+    mut stretch: Range<Position>,
 ) -> Result<(Stored, Range<Position>)> {
     let mut found = Vec::new();
-    while !window.is_empty() && stored_bytes(&found) < READ_BYTES_MAX {
-        let (entries, next) = read_once(cluster, shard, window.start, ALL).await?;
-        found.extend(entries.into_iter().filter(|(at, _)| *at < window.end));
-        window.start = next;
+    while !stretch.is_empty() && stored_bytes(&found) < READ_BYTES_MAX {
+        let (entries, next) = read_once(cluster, shard, stretch.start, ALL).await?;
+        found.extend(entries.into_iter().filter(|(at, _)| *at < stretch.end));
+        stretch.start = next;
     }
-    Ok((found, window))
+    Ok((found, stretch))
 }
 
 /// Returns one answer's entries, and the position after them. `from` must be before the ledger's end.
@@ -109,15 +109,15 @@ pub(crate) async fn read(
     range: Range<Position>,
     mut each: impl FnMut(Position, Entry) -> bool,
 ) -> Result<Position> {
-    let mut windows = Windows::new(shard, range);
-    while let Some(entries) = windows.next(cluster).await? {
+    let mut stretches = Stretches::new(shard, range);
+    while let Some(entries) = stretches.next(cluster).await? {
         for (at, stored) in entries {
             if !each(at, decode(shard, at, &stored)?) {
                 return Ok(at);
             }
         }
     }
-    Ok(windows.position())
+    Ok(stretches.position())
 }
 
 /// Returns the position of a shard's first entry at or after `time`, or else the ledger's end. Also returns the ledger's head.

@@ -96,13 +96,16 @@ class Clients:
 
     def begin_purchases(self):
         while not self.is_over.wait(1 / PURCHASES_A_SECOND):
-            if sum(not purchase.done() for purchase in self.purchases) < CLIENTS:
+            if len(self.purchases) - self.count_done() < CLIENTS:
                 self.purchases.append(self.pool.submit(self.buy, len(self.purchases)))
 
     def buy(self, order):
         began = time.monotonic()
         failures = self.shop.buy(order, order % ITEMS, os.urandom(NOTE_BYTES // 2).hex())
         return time.monotonic(), time.monotonic() - began, failures
+
+    def count_done(self):
+        return sum(purchase.done() for purchase in list(self.purchases))
 
     def wait_for_begun(self):
         """Returns for each purchase when it was acknowledged, how long it took, and how often it was repeated."""
@@ -124,12 +127,13 @@ def full_pipe():
     return reader, writer
 
 
-def narrow_link(network, pod):
-    """Lets the link to `pod` carry twice what the other pods send to any one pod."""
-    before = network.carried_bytes.copy()
-    time.sleep(WARM_UP_S)
-    carried = network.carried_bytes.copy() - before
-    network.thin_rate = 2 * max(sum(carried[source, target] for source in PODS) for target in PODS) / WARM_UP_S
+def narrow_link(network, clients, pod):
+    """Lets the link to `pod` carry twice what the other pods send to any one pod at the full rate of purchases."""
+    before, first = network.carried_bytes.copy(), clients.count_done()
+    wait_until("the shop sells on", lambda: clients.count_done() >= first + WARM_UP_S * PURCHASES_A_SECOND)
+    carried, purchases = network.carried_bytes.copy() - before, clients.count_done() - first
+    most_bytes = max(sum(carried[source, target] for source in PODS) for target in PODS)
+    network.thin_rate = 2 * most_bytes / purchases * PURCHASES_A_SECOND
     network.thin_routes = {(source, pod) for source in PODS}
 
 
@@ -172,7 +176,7 @@ def drill(kassa, port, seed):
         clients = Clients(shop)
         try:
             wait_until("the shop sells", clients.wait_for_begun)
-            narrow_link(shop.network, drawn.thin_link_to)
+            narrow_link(shop.network, clients, drawn.thin_link_to)
             time.sleep(WARM_UP_S)
             shop.wait_until_ready()
 

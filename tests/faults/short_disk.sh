@@ -118,7 +118,7 @@ after_short_outage() {
 }
 
 # A purge puts table files of one key beside those that it rewrites.
-is_purging() { [ -n "$(find "$work/disk-2/pod/payment/keyspaces/1/tables" -type f -size -3 -size +0 -newer "$work/caught-up")" ]; }
+is_purging() { [ -n "$(find "$work/disk-2/pod/payment/keyspaces/1/tables" -type f -size -9 -size +0 -newer "$work/caught-up")" ]; }
 
 # Kills pod 2 in the middle of a purge. Fails if none begins, since a merge that was due has dropped the old records.
 kill_during_purge() {

@@ -66,7 +66,7 @@ class Network:
             sys.exit("this network is in use, and is left alone")
         os.nice(-PRIORITY)
         self.round_trip_s = round_trip_s
-        self.carried_bytes = Counter()
+        self.carried_bytes, self.dropped = Counter(), 0
         # The routes, as pairs of places, that share one thin link, and that link's bytes a second.
         self.thin_routes, self.thin_rate = set(), None
         # How long the name server takes. With `None`, it fails.
@@ -93,6 +93,7 @@ class Network:
             route = packet[17], packet[19]
             if route in self.thin_routes:
                 if thin_free_at > leaves_at + QUEUE_S:
+                    self.dropped += 1
                     continue
                 leaves_at = thin_free_at = max(thin_free_at, leaves_at) + len(packet) / self.thin_rate
             self.carried_bytes[route] += len(packet)

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import Counter
 from pathlib import Path
 
 from wide_network import AS_USUAL, Network, address, name
@@ -138,6 +139,10 @@ class Shop:
     def show_failure(self):
         for pod in PODS:
             print(f"pod {pod}: {self.ask(pod, 'GET', '/readyz')[1][:500]}", file=sys.stderr)
+            leaders = Counter((shard["leader"], shard["behind"]) for shard in self.shards(pod).values())
+            print(f"  its shards, by leader and by whether they are behind: {dict(leaders)}", file=sys.stderr)
+        network = self.network
+        print(f"thin link: {network.thin_rate} bytes a second, {network.dropped} packets dropped", file=sys.stderr)
         for log in sorted(self.folder.glob("*.log")):
             print(f"== {log.name}", *log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)
 

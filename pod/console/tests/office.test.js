@@ -60,7 +60,11 @@ test("each action has one effect after a double click, and Today shows the sums"
   await open("?below=100");
   await shows(page, ".figures", "Sales in EUR€75.00Refunds€35.04After refunds€39.96Paid orders1");
   await shows(page, "section", /Parcels to pack.*twice/);
+  await shows(page, "section", /Low stock.*No item is running low/);
+  await v1("items/twice", { for_sale: true });
+  await press(page, "Refresh");
   await shows(page, "section", /Low stock.*twice19/);
+  await v1("items/twice", { for_sale: false });
 });
 
 test("an action says how its order differs from the page, and the page catches up", async () => {

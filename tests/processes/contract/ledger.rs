@@ -82,6 +82,7 @@ fn a_statement_explains_the_balance_page_by_page() {
         "committed": 0, "currency": null, "currency_delta": null, "currency_balance": null, "currency_amount": null,
         "wallet_amount": null, "external_amount": null, "shipment": null, "expires_at": null, "replaced_by": null, "item": null,
         "actor": null, "settled_amount": null, "refund_reference": null, "shipment_reference": null,
+        "taxes": null, "tax_region": null,
     });
     assert_eq!(stock[0], sold);
     let time = |entry: &Value| entry["time"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();

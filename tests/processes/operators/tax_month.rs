@@ -69,7 +69,13 @@ fn the_report_and_the_export_of_a_month_agree_also_from_a_backup() {
         expect(0, kassa().args(["backup", &backup, &cluster]));
         check_months(&cluster);
         let text = expect(0, kassa().args(["report", "--month=2025-02", "--zone=Europe/Berlin", &cluster]));
-        expect_test::expect![[""]].assert_eq(&text[text.find("tax by rate").unwrap()..]);
+        expect_test::expect![[r#"
+            tax by rate
+              currency  region  rate  sales net  tax  refunds net   tax  voids net  tax  due net    tax
+              EUR       DE        19        100   19            0     0          0    0      100     19
+              EUR       FR       5.5          0    0          3.6  0.19          0    0     -3.6  -0.19
+        "#]]
+        .assert_eq(&text[text.find("tax by rate").unwrap()..]);
     });
     check_months(&backup);
     check_restored(dir.path(), &backup);

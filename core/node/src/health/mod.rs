@@ -10,6 +10,5 @@ mod readiness;
 mod timeouts;
 
 pub use {
-    aside::Aside, failure_detector::FailureDetector, quiescence::Quiescence, readiness::Readiness,
-    timeouts::Timeouts,
+    failure_detector::FailureDetector, quiescence::Quiescence, readiness::Readiness, timeouts::Timeouts,
 };

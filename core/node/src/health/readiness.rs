@@ -14,6 +14,7 @@
 //! away then, and declines a healthy leader's offer to take over a shard. It also turns clients away just after its start, while
 //! it waits to hear how far behind it is.
 
+use super::aside::Aside;
 use crate::group::Lag;
 use crate::shards::Shards;
 use kassa_protocols::collect::CollectTree;
@@ -35,6 +36,8 @@ pub struct Readiness {
     has_caught_up: bool,
     /// When the pod began to take part.
     started: Time,
+    /// Whether the pod turns clients away because it is slow, although it has caught up.
+    pub aside: Aside,
 }
 
 impl Readiness {

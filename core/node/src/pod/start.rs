@@ -1,7 +1,7 @@
 //! How a pod starts: from its checkpoints, then its log, and then what its peers know of its disk.
 
 use super::{
-    Aside, DiskRegistry, FailureDetector, Node, Quiescence, Readiness, Receiving, Reconciler, Refills,
+    DiskRegistry, FailureDetector, Node, Quiescence, Readiness, Receiving, Reconciler, Refills,
     RollbackCheck, RoundBuffer, Router, Sending, Shards, Timeouts, Wal,
 };
 use crate::config::{Config, Setup};
@@ -26,7 +26,6 @@ impl Node {
             wal: Wal::new(config.limits, tables),
             rollback: RollbackCheck::new(me, disks.of(me), tables.as_ref()),
             detector: FailureDetector::new(me, &config.pods, config.timing.heartbeat, config.gathered, now),
-            aside: Aside::default(),
             quiescence: Quiescence::new(config.timing.quiet_after, now),
             timeouts: Timeouts::default(),
             readiness: Readiness::default(),

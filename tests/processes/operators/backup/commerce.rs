@@ -181,6 +181,10 @@ fn check_report(shop: &Shop) {
           wallets topped up     1000
           wallets adjusted down 0
           prepaid for carts     0
-          prepayments returned  0"#]]
+          prepayments returned  0
+        tax by rate
+          currency  region  rate  sales net  tax  refunds net  tax  voids net  tax  due net  tax
+          -         -          -          1    0            0    0          0    0        1    0
+          EUR       -          -         80   12           20    3          0    0       60    9"#]]
     .assert_eq(&Vec::from_iter(rows).join("\n"));
 }

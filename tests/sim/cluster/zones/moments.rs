@@ -70,6 +70,12 @@ impl Resize {
         world.weather.settles_by(u64::MAX);
         until(&mut world, BEGINS_US - 1, |_| false).expect("nothing spins");
         assert_eq!(world.unspread(), [""; 0], "the cluster is safe before the resize");
+        let asked_before = world.operators;
+        until(&mut world, BEGINS_US, |_| false).expect("nothing spins");
+        // The operator picks a pod at random, and that one may not run yet.
+        while world.operators == asked_before {
+            world.scale();
+        }
         world
     }
 

@@ -228,7 +228,7 @@ impl PaymentShard {
     pub fn retain_decisions(&mut self) {
         let shard = self.service.group().shard();
         for txn in self.blocking.iter().flat_map(|blocking| blocking.decisions.iter()) {
-            self.service.out().retain(shard, Record::Decided(txn));
+            self.service.out().relog(shard, Record::Decided(txn));
         }
     }
 

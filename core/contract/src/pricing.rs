@@ -4,6 +4,11 @@
 //! parts, the running sums of the parts are rounded down to a coin, and each part is the difference between two
 //! neighbouring sums. So the parts add up exactly: 100 in thirds has the running sums 33, 66 and 100, and the parts 33,
 //! 33 and 34.
+//!
+//! `rates` computes the tax of an order with rates, and `refunds_by_rate` splits its refunds among those rates.
+
+mod rates;
+mod refunds_by_rate;
 
 use crate::currency::Coin;
 use crate::money::Money;
@@ -40,7 +45,7 @@ pub struct Unrefunded {
 
 impl Unrefunded {
     /// The tax in a refund of `amount`, at the ratio of tax to money that is left.
-    pub(crate) fn tax_in(self, coin: Coin, amount: Money) -> Money {
+    fn tax_in(self, coin: Coin, amount: Money) -> Money {
         coin.share(self.tax, coin.count(amount), coin.count(self.amount)).min(amount)
     }
 
@@ -151,7 +156,7 @@ impl Order {
     }
 
     /// Each line's price after its own discount and its share of the order's, without added tax.
-    pub(crate) fn line_values(&self, coin: Coin) -> impl Iterator<Item = Money> {
+    fn line_values(&self, coin: Coin) -> impl Iterator<Item = Money> {
         let all_coins = coin.count(self.lines.iter().map(Line::discounted_price).sum());
         let (mut coins_so_far, mut shared_so_far) = (0, Money::ZERO);
         self.lines.iter().map(move |line| {
@@ -246,7 +251,7 @@ impl Order {
     }
 
     /// The units' parts of their lines' `totals` and taxes. `refunded` has each line's units that came before, and gains these.
-    pub(crate) fn parts_of(
+    fn parts_of(
         &self,
         lines: &[(usize, Returned)],
         totals: &[Money],

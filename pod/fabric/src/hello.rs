@@ -358,7 +358,7 @@ mod tests {
         assert_eq!(at(Level::FIRST), hello(1, 11, &[(0, 10), (1, 11)]), "level 1 has no term");
         assert_eq!(at(Level::HIGHEST).terms.level(), Level::HIGHEST);
         assert_eq!(refusal(&at(Level::HIGHEST)), "welcome");
-        expect!["its cluster is at level 200, and this kassa supports up to level 5: start this pod with a newer kassa"]
+        expect!["its cluster is at level 200, and this kassa supports up to level 6: start this pod with a newer kassa"]
             .assert_eq(&refusal(&at(Level(200))));
     }
 

@@ -139,12 +139,16 @@ fn a_pod_that_is_too_far_away_turns_clients_away() {
 
 #[test]
 fn no_far_candidate_gives_up_when_the_near_leader_hangs() {
-    let mut world = selling(ROUND_TRIP_US_MAX, Scenario { gathered: true, think_us: 50_000, ..roomy() }, 1);
+    // The distance is there from the start, so that the far pod has no backlog.
+    let conditions = Conditions::with_far_pod(FAR, ROUND_TRIP_US_MAX);
+    let mut world = world(Scenario { conditions, gathered: true, operations: 50_000, ..calm() }, 1);
+    world.pods[FAR].is_closed = true;
+    run(&mut world, 6 * SECOND_US);
     let shards = |world: &World| world.pods[1].status().expect("it runs").shards;
     let (began_us, mut ballots) = (world.now_us, BTreeSet::new());
     world.pods[0].paused_until_us = u64::MAX / 2;
     while shards(&world).iter().any(|shard| shard.behind || shard.leader <= Some(0)) {
-        assert!(world.now_us - began_us < 15 * ROUND_TRIP_US_MAX, "no leaders");
+        assert!(world.now_us - began_us < 8 * ROUND_TRIP_US_MAX, "no leaders");
         run(&mut world, 10_000);
         ballots.extend(shards(&world).into_iter().map(|shard| (shard.module, shard.shard, shard.ballot)));
     }

@@ -37,12 +37,19 @@ pub struct Readiness {
     /// When the pod began to take part.
     started: Time,
     /// Whether the pod turns clients away because it is slow, although it has caught up.
-    pub aside: Aside,
+    aside: Aside,
 }
 
 impl Readiness {
     pub const fn start(&mut self, now: Time) {
         self.started = now;
+    }
+
+    pub const fn aside(&self) -> &Aside {
+        &self.aside
+    }
+    pub const fn aside_mut(&mut self) -> &mut Aside {
+        &mut self.aside
     }
 
     /// Marks all shards as behind, until each has caught up. Called when the pod receives a snapshot.

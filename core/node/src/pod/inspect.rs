@@ -130,7 +130,7 @@ impl Node {
     /// Whether this pod should turn clients away, because other pods would answer much sooner.
     #[must_use]
     pub fn refuses_clients(&self, now: Time) -> bool {
-        self.readiness.aside.stands_aside()
+        self.readiness.aside().stands_aside()
             || self.readiness.may_have_backlog(now, &self.shards)
             || self.readiness.applies_backlog(&self.shards)
     }
@@ -180,7 +180,7 @@ impl Node {
         let deciding = members.unwrap_or_default().iter().map(|member| member.pod.0).collect();
         Status {
             pod: me.0,
-            aside: self.readiness.aside.stands_aside(),
+            aside: self.readiness.aside().stands_aside(),
             lagging: self.detector.lagging().iter().map(|pod| pod.0).collect(),
             drained: self.detector.duty(me) == Duty::Drained,
             not_ready: self.not_ready(),

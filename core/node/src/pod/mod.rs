@@ -99,7 +99,7 @@ impl Node {
             prefer_leaders(&self.detector, &mut self.shards);
         }
         if is_beat {
-            self.readiness.aside.beat(now, self.config.me, &self.detector, &mut self.out);
+            self.readiness.aside_mut().beat(now, self.config.me, &self.detector, &mut self.out);
         }
         if self.quiescence.is_asleep(now) {
             return;
@@ -345,7 +345,7 @@ impl Node {
             Pong(sent) if is_marker(sent) => {
                 out.window(from).into_iter().for_each(|it| it.handle_answer(now, sent))
             }
-            Pong(sent) if from == me => self.readiness.aside.handle_pong(now, sent),
+            Pong(sent) if from == me => self.readiness.aside_mut().handle_pong(now, sent),
             Pong(sent) => self.detector.handle_pong(now, from, sent),
             // A peer reports that `pod` does not answer pings. Idle shards here must then resume their heartbeats, in case `pod`
             // was their leader. Ignore the report if `pod` is not connected: the heartbeats run anyway then, and this pod could

@@ -1,5 +1,5 @@
-// The refunds of an order with rates of tax. This file follows core/contract/src/taxes/refunds.rs, and tests/rates.test.js
-// compares the two.
+// The refunds of an order with rates of tax. This file follows core/contract/src/pricing/refunds_by_rate.rs, and
+// tests/rates.test.js compares the two.
 
 import type { Order, TaxByRate } from "kassa-client";
 import { exact, max, min, sum } from "./amounts.ts";

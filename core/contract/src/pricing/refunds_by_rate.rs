@@ -1,12 +1,13 @@
 //! The refunds of an order with rates. Each rate is treated as a small order of its own: the amount is split among the rates,
 //! and each part then gets its tax by the rules of [`crate::pricing`].
 
-use super::{AskedPart, RatePart, Split};
+use super::rates::Split;
+use super::{Unrefunded, bad_amount};
 use crate::currency::Coin;
 use crate::money::Money;
 use crate::orders::{Order, RefundRequest, Returned};
-use crate::pricing::{Unrefunded, bad_amount};
 use crate::request::Refusal;
+use crate::taxes::{AskedPart, RatePart};
 use crate::v1::Declined;
 
 /// What one rate has to do with a new refund.

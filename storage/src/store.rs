@@ -214,10 +214,12 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let (room, files, on_fault) =
-            (options.room.clone(), options.first_level_files, options.on_fault.clone());
-        let compact =
-            || compaction::start(dir, (&db, &records), generations.clone(), replaced, room, files, on_fault);
+        let settings = compaction::Settings {
+            room: options.room.clone(),
+            first_level_files: options.first_level_files,
+            on_fault: options.on_fault.clone(),
+        };
+        let compact = || compaction::start(dir, (&db, &records), generations.clone(), replaced, settings);
         let compaction = options.compacts.then(compact).transpose().map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };

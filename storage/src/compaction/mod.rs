@@ -77,14 +77,19 @@ pub fn never() -> Arc<Leveled> {
     Arc::new(Leveled::default().with_l0_threshold(u8::MAX).with_table_target_size(1 << 50))
 }
 
+/// A store's settings for its compaction.
+pub struct Settings {
+    pub room: Arc<Room>,
+    pub first_level_files: usize,
+    pub on_fault: OnFault,
+}
+
 pub fn start(
     dir: &Path,
     (db, records): (&Database, &Keyspace),
     generations: Arc<Durable>,
     replaced: Replaced,
-    room: Arc<Room>,
-    first_level_files: usize,
-    on_fault: OnFault,
+    Settings { room, first_level_files, on_fault }: Settings,
 ) -> io::Result<Background> {
     let tree = Tree { dir: dir.to_owned(), db: db.clone(), records: records.clone() };
     let mut compactor = Compactor { replaced, first_level_files, ..Compactor::new(tree, generations, room) };

@@ -9,7 +9,7 @@ use crate::disks::{DiskRegistry, Refills, Survey};
 use crate::health::handover::prefer_leaders;
 use crate::health::{FailureDetector, Quiescence, Readiness, Timeouts};
 use crate::io::RoundBuffer;
-use crate::io::message::{Duty, Message};
+use crate::io::message::{Duty, Message, Part};
 use crate::io::window::{Window, is_marker};
 use crate::placement::{Receiver, Receiving, Reconciler, Replicas, Sending};
 use crate::router::{Router, RouterEnv};
@@ -323,16 +323,7 @@ impl Node {
                 self.route(now, |it, pod| it.handle_position(pod, from, id, *position))
             }
             Leads(shard) => router.routes_mut().hint(now, shard, from),
-            Copy(chunk) => {
-                let shard = chunk.shard;
-                if self.receive(|receiving, pod| receiving.handle_chunk(now, from, chunk, pod)) {
-                    self.readiness.fall_behind(&self.shards);
-                }
-                let is_voter = self.shards.group(shard).is_some_and(|it| it.replica().is_member());
-                if is_voter && self.receiving.needs(shard) {
-                    self.readiness.await_known_entries(shard);
-                }
-            }
+            Copy(chunk) => self.handle_chunk(now, from, chunk),
             Copied { shard, copy, next } => self.sending.handle_ack(now, from, (shard, copy, next), shards),
             Refilling(refill) => self.refills.note(from, Some(*refill)),
             Relay { to, from: origin, message } if to == me => self.handle_message(now, origin, *message),
@@ -365,6 +356,17 @@ impl Node {
         }
         if let Some(shard) = touched {
             self.shards.touch(shard, &mut self.out);
+        }
+    }
+
+    fn handle_chunk(&mut self, now: Time, from: PodId, chunk: Part) {
+        let shard = chunk.shard;
+        if self.receive(|receiving, pod| receiving.handle_chunk(now, from, chunk, pod)) {
+            self.readiness.fall_behind(&self.shards);
+        }
+        let is_voter = self.shards.group(shard).is_some_and(|it| it.replica().is_member());
+        if is_voter && self.receiving.needs(shard) {
+            self.readiness.await_known_entries(shard);
         }
     }
 

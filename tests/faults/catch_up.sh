@@ -118,8 +118,7 @@ catch_up() {
   for pod in 0 1 2; do [ "${peaks_mib[pod]}" -le "$KASSA_LIMITS_MEMORY_MB" ] || fail "pod $pod has exceeded its memory"; done
 }
 
-for pod in "${pods[@]}"; do start_pod "$pod" ''; done
-patiently are_ready
+form_cluster
 # A pod that has data must keep it until a snapshot is complete.
 sell 1000 'with all pods'
 kill_pod_2

@@ -47,6 +47,18 @@ pause_after() {
   done
 }
 
+# Starts the three pods of pods.sh. The release $OLD forms the cluster, if there is one, so that it knows the cluster's level.
+form_cluster() {
+  local pod
+  if [ -n "${OLD:-}" ]; then
+    for pod in 0 1 2; do start_pod "$pod" '' "$(realpath "$OLD")"; done
+    patiently are_ready
+    kill_pods 0 1 2
+  fi
+  for pod in 0 1 2; do start_pod "$pod" ''; done
+  patiently are_ready
+}
+
 # Restarts pods 0 and 1 of pods.sh, which then no longer have the entries that pod 2 has missed, up to their last checkpoints.
 forget_missed_entries() {
   kill_pods 0 1

@@ -168,6 +168,7 @@ let_old_release_fill_disk() {
   start_pod 2 '' "$(realpath "$OLD")"
   while [ "$SECONDS" -lt "$until" ] && kill -0 "${pids[2]}" 2>/dev/null; do sleep 0.3; done
   kill_pods 2
+  [ "$(sent_bytes)" -ge $((acknowledged * large_order_bytes / 10)) ] || fail 'the older release has got no snapshots'
   echo "$("$OLD" --version) has left $(free_mib) MiB free: $(tail -n 1 "$data/pod-2/log" | cut -c 1-200)"
 }
 
@@ -183,8 +184,7 @@ with_a_fifth_free() {
 
 mkdir -p "$data/pod-2" "$work/pod-2"
 ln -s "$work/pod-2" "$data/pod-2/disk"
-for pod in "${pods[@]}"; do start_pod "$pod" ''; done
-patiently are_ready
+form_cluster
 stock_mugs
 for mib in ${SMALL_MIBS-300 512 1024}; do on_half_full_disk "$mib"; done
 while [ "$acknowledged" -lt "$orders" ]; do sell 8192; done

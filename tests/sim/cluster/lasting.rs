@@ -128,7 +128,7 @@ pub fn forget_missed_entries(mut world: World) -> World {
         world.start(pod);
     }
     run(&mut world, 5 * SECOND_US);
-    world.absent = None;
+    (world.absent, world.counts.copies) = (None, 0);
     world
 }
 
@@ -151,21 +151,20 @@ fn shards_that_need_the_returning_pod_get_their_snapshots_first() {
     let mut world = forget_missed_entries(after_an_absence(scenario));
     world.absent = Some(DEAD.into());
     world.kill(DEAD.into(), false, 0);
+    // Until its leader misses the dead pod, no shard is known to need the returning one.
+    run(&mut world, SECOND_US);
     world.net.conditions.rates = vec![None, None, Some(2 * RATE), None];
     world.start(AWAY);
-    let shards = |world: &World| world.pods[AWAY].status().expect("it runs").shards;
-    let at_start = shards(&world);
-    // Counts pod 0's payment shards of which the returning pod has got nothing yet, with or without the dead pod.
+    let payment = |world: &World, pod: usize| {
+        let shards = world.pods[pod].status().expect("it runs").shards.into_iter();
+        shards.filter(|it| it.module == "payment" && it.replicas.contains(&0) && it.replicas.contains(&2))
+    };
+    let at_pod_0: Vec<_> = payment(&world, 0).collect();
+    // Counts pod 0's payment shards that the returning pod still lacks, with or without the dead pod.
     let waiting = |world: &World, with_dead_pod: bool| {
-        let of_pod_0 = shards(world)
-            .into_iter()
-            .zip(&at_start)
-            .filter(|(now, _)| now.module == "payment" && now.replicas.contains(&0));
-        of_pod_0
-            .filter(|(now, then)| {
-                now.applied == then.applied && now.replicas.contains(&DEAD) == with_dead_pod
-            })
-            .count()
+        let lacking =
+            payment(world, AWAY).zip(&at_pod_0).filter(|(here, there)| here.applied < there.applied);
+        lacking.filter(|(here, _)| here.replicas.contains(&DEAD) == with_dead_pod).count()
     };
     let (others, by_us) = (waiting(&world, false), world.now_us + 30 * SECOND_US);
     while waiting(&world, true) > 0 {
@@ -187,8 +186,8 @@ fn returning_under_load(scenario: Scenario, rate: u64) -> World {
     world.kill(AWAY, false, 0);
     let away_us = 600 * world.scenario.think_us;
     run(&mut world, away_us);
+    let mut world = forget_missed_entries(world);
     world.net.conditions.rates = vec![None, None, Some(rate)];
-    world.absent = None;
     world.start(AWAY);
     world
 }
@@ -199,7 +198,11 @@ fn a_shard_that_has_arrived_stays_caught_up() {
     let mut world = returning_under_load(Scenario { think_us: 100_000, ..steady() }, 4 * RATE);
     recovery_us(&mut world, 30 * SECOND_US);
     assert!(!world.clients.all_idle(), "the shop has sold all the time");
-    assert!((6..=8).contains(&world.counts.copies), "{} snapshots for 8 shards", world.counts.copies);
+    assert!(
+        (7..=9).contains(&world.counts.copies),
+        "{} snapshots for 8 shards and the cluster group",
+        world.counts.copies
+    );
 }
 
 /// A pod that has just started behind a link of this rate, in a busy shop. Its clients go to the other pods.

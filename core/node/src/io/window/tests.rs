@@ -59,17 +59,20 @@ fn a_link_that_gets_longer_is_not_throttled() {
 }
 
 /// A round trip of 10 ms, which after five seconds begins to take another value of this range every 100 ms.
-fn varying(shortest_ms: u64, longest_ms: u64) -> impl Fn(u64) -> u64 {
+fn varying(seed: u64, (shortest_ms, longest_ms): (u64, u64)) -> impl Fn(u64) -> u64 {
     move |ms| {
-        let drawn = xxh3_64(&(ms / 100).to_le_bytes());
+        let drawn = xxh3_64(&((seed << 32) + ms / 100).to_le_bytes());
         if ms < 5_000 { 10 } else { shortest_ms + drawn % (longest_ms - shortest_ms + 1) }
     }
 }
 
 #[test]
 fn a_link_whose_round_trip_begins_to_vary_is_not_throttled() {
+    const SEEDS: u64 = 8;
     let ranges_ms = [(40, 170), (0, 200), (30, 230), (60, 260), (80, 280), (100, 300)];
-    let used_percent = ranges_ms.map(|(shortest, longest)| fill(1, 20 * MBIT, varying(shortest, longest)).0);
+    // A single minute's result depends much on when the short round trips come.
+    let mean = |range| (0..SEEDS).map(|seed| fill(1, 20 * MBIT, varying(seed, range)).0).sum::<u64>() / SEEDS;
+    let used_percent = ranges_ms.map(mean);
     assert!(used_percent.iter().all(|used| *used >= 40), "{used_percent:?} %");
 }
 

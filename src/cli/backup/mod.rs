@@ -56,8 +56,8 @@ pub fn run(args: &BackupArgs) -> anyhow::Result<Exit> {
     let place = Location::parse(&args.target)?;
     let keep = args.keep.map(|period_ms| Keep { period_ms, drops_trimmed: args.drop_trimmed });
     match keep.map(|keep| Policy { keep, drops_abandoned: args.drop_abandoned }) {
-        Some(policy) if args.dry_run => backup::keep::dry_run_with_policy(&args.cluster, place, policy),
-        policy => backup::run_with_policy(&args.cluster, place, args.follow, args.full, policy),
+        Some(policy) if args.dry_run => backup::keep::dry_run(&args.cluster, place, policy),
+        policy => backup::run(&args.cluster, place, args.follow, args.full, policy),
     }
 }
 

@@ -36,16 +36,19 @@ fn last_time(told: &str) -> String {
 }
 
 impl Shop {
-    /// Ann has 1,000, and there are 1,000 mugs for 1 each.
     fn start(pods: u16) -> Self {
         let dir = scratch();
         let plan = Plan::new(dir.path(), pods, &["--set=cluster.shards=2"]);
-        let shop = Self { pods: plan.start_all(), plan, dir };
-        shop.send("PUT items/MUG", &json!({"price": "1"}));
-        shop.send("PUT items/MUG/adjustments/first", &json!({"delta": 1_000, "reason": "delivery"}));
-        shop.send("PUT customers/ann", &json!({}));
-        shop.send("PUT customers/ann/adjustments/first", &json!({"delta": "1000", "reason": "gift"}));
-        shop
+        Self { pods: plan.start_all(), plan, dir }.filled()
+    }
+
+    /// Ann has 1,000, and there are 1,000 mugs for 1 each.
+    fn filled(self) -> Self {
+        self.send("PUT items/MUG", &json!({"price": "1"}));
+        self.send("PUT items/MUG/adjustments/first", &json!({"delta": 1_000, "reason": "delivery"}));
+        self.send("PUT customers/ann", &json!({}));
+        self.send("PUT customers/ann/adjustments/first", &json!({"delta": "1000", "reason": "gift"}));
+        self
     }
 
     fn path(&self, name: &str) -> String {

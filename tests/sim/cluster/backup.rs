@@ -18,7 +18,6 @@ use kassa_books::cut::Settled;
 use kassa_books::feed::{self, Start};
 use kassa_books::{Cluster, audit::audit, export, trim};
 use kassa_contract::ledger::{LedgerTime, Origin};
-use kassa_contract::level::Level;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables::{Change, Disk};
 use kassa_shop::restore::Shape;
@@ -165,7 +164,7 @@ async fn run(
     let scan =
         async { if let Some(scope) = scan { writer.scan_only(port, scope, quiet).await } else { Ok(()) } };
     let run_and_drop = async {
-        let upkeep = Upkeep::new(writer, port, keep).await?;
+        let upkeep = Upkeep::new(writer, keep.map(Into::into));
         let manifest = writer.run(port, &origin, quiet).await?;
         upkeep.prepare(writer, &manifest, LedgerTime(u64::MAX)).await?;
         if let Some((keep, dropped)) = keep.zip(upkeep.drop_expired(writer).await?) {
@@ -185,7 +184,6 @@ async fn run(
         (ran, scanned) => scanned.and(ran)?,
     };
     assert_eq!(manifest.histories.len(), 1, "nothing in a seed ends a history");
-    assert!(manifest.format() == 1 || port.level().await? >= Level::COMMERCE, "0.2.0 can read the backup");
     bucket.has_run.set(true);
     Ok(())
 }
@@ -393,7 +391,7 @@ async fn check_retention(
     let dropped = async {
         let history = reader::manifest(bucket).await?.histories.remove(0);
         let period_ms = rng.random_range(0..=history.until.0.saturating_sub(history.last_trim.0) * 5 / 4);
-        let keep = Keep { period_ms, drops_trimmed: port.level().await? >= Level::COMMERCE };
+        let keep = Keep { period_ms, drops_trimmed: true };
         let writer = Writer::open(bucket, &origin(port), sizes(rng)).await?;
         bucket.plan_fault(20, rng);
         run(&writer, port, bucket, None, Some(keep)).await

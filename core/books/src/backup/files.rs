@@ -5,7 +5,6 @@
 use super::format::{File, Manifest, sha256};
 use super::{Content, Error, FILES, MANIFEST, MANIFEST_BYTES_MAX, Result, Target};
 use bytes::Bytes;
-use kassa_contract::level::Level;
 use miniz_oxide::{deflate, inflate};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -100,22 +99,13 @@ pub struct NewFiles<'a, T> {
     writer: u64,
     /// How many files this backup process has started to write. The count makes each file's name unique.
     count: &'a Cell<u64>,
-    compresses: bool,
     begun: RefCell<Vec<String>>,
     bytes: Cell<u64>,
 }
 
 impl<'a, T: Target> NewFiles<'a, T> {
-    /// Below cluster level 3, files are written uncompressed (backup format 1). Such a cluster can still be downgraded to
-    /// kassa 0.2.0, which reads no other format.
-    pub fn new(target: &'a T, writer: u64, count: &'a Cell<u64>, level: Level) -> Self {
-        let compresses = level >= Level::COMMERCE;
-        Self { target, writer, count, compresses, begun: RefCell::default(), bytes: Cell::new(0) }
-    }
-
-    /// Whether the new files are compressed, as in backup format 2.
-    pub const fn compresses(&self) -> bool {
-        self.compresses
+    pub fn new(target: &'a T, writer: u64, count: &'a Cell<u64>) -> Self {
+        Self { target, writer, count, begun: RefCell::default(), bytes: Cell::new(0) }
     }
 
     pub const fn target(&self) -> &'a T {
@@ -129,13 +119,9 @@ impl<'a, T: Target> NewFiles<'a, T> {
     pub async fn write(&self, folder: &str, content: &impl Serialize) -> Result<File> {
         self.count.set(self.count.get() + 1);
         let stem = format!("{FILES}/{folder}/{:06}-{:09}", self.writer, self.count.get());
-        let (name, stored) = match postcard::to_vec(content).expect("the content of a file serializes") {
-            plain if self.compresses => (
-                format!("{stem}.z{}.kassa", plain.len()),
-                deflate::compress_to_vec(&plain, COMPRESSION_LEVEL),
-            ),
-            plain => (format!("{stem}.kassa"), plain),
-        };
+        let plain = postcard::to_vec(content).expect("the content of a file serializes");
+        let name = format!("{stem}.z{}.kassa", plain.len());
+        let stored = deflate::compress_to_vec(&plain, COMPRESSION_LEVEL);
         let file = File { name, bytes: stored.len() as u64, sha256: sha256(&stored) };
         self.begun.borrow_mut().push(file.name.clone());
         self.target.write(&file.name, stored.into()).await?;

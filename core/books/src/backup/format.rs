@@ -229,16 +229,10 @@ impl Manifest {
         self.histories[..ended].iter().filter(|history| !history.is_superseded)
     }
 
-    /// The oldest format that has everything that this backup uses.
+    /// The format that this manifest is written with. The files that it lists may be of older formats.
     #[must_use]
     pub fn format(&self) -> u32 {
-        if levels::highest(&self.origin) >= Level::CORRECTIONS {
-            return 3;
-        }
-        let needs_2 = |it: &History| {
-            !it.dropped_below.is_empty() || it.indexes().chain(&it.tail).any(File::is_compressed)
-        };
-        if self.histories.iter().any(needs_2) { 2 } else { 1 }
+        if levels::highest(&self.origin) >= Level::CORRECTIONS { 3 } else { 2 }
     }
 
     #[must_use]

@@ -34,14 +34,6 @@ pub async fn read_all<'a>(
     Ok(all)
 }
 
-pub async fn write(files: &NewFiles<'_, impl Target>, folder: &str, nodes: Vec<Node>) -> Result<File> {
-    if files.compresses() {
-        return files.write(folder, &nodes).await;
-    }
-    assert!(!nodes.iter().any(Node::is_index), "an index of format 1 lists only data files");
-    files.write(folder, &nodes.into_iter().map(|node| node.part).collect::<Vec<_>>()).await
-}
-
 /// Merges the index files in `history.sealed` into one if there are too many, so that the manifest, which names each of
 /// them, stays small. Returns the replaced index files.
 pub async fn fold(
@@ -49,7 +41,7 @@ pub async fn fold(
     history: &mut History,
     sizes: Sizes,
 ) -> Result<Vec<File>> {
-    if !files.compresses() || history.sealed.len() <= sizes.index_nodes() {
+    if history.sealed.len() <= sizes.index_nodes() {
         return Ok(Vec::new());
     }
     let mut trees = BTreeMap::new();
@@ -63,14 +55,15 @@ pub async fn fold(
                 .await?;
         }
     }
-    let root = write(files, "ledgers", trees.into_values().flat_map(|tree| tree.nodes).collect()).await?;
+    let root =
+        files.write("ledgers", &trees.into_values().flat_map(|tree| tree.nodes).collect::<Vec<_>>()).await?;
     Ok(std::mem::replace(&mut history.sealed, vec![root]))
 }
 
 /// Builds the tree of one shard's files, which are added in order.
 pub struct Tree {
     pub folder: String,
-    /// The nodes that the root index will list. In backup format 2, no node is higher than the one before it, and
+    /// The nodes that the root index will list. No node is higher than the one before it, and
     /// `nodes_max` nodes of the same height are replaced by one index that lists them.
     pub nodes: Vec<Node>,
     nodes_max: usize,
@@ -96,8 +89,7 @@ impl Tree {
     }
 
     async fn gather_full(&mut self, files: &NewFiles<'_, impl Target>) -> Result<()> {
-        while files.compresses()
-            && let Some(first) = self.nodes.len().checked_sub(self.nodes_max)
+        while let Some(first) = self.nodes.len().checked_sub(self.nodes_max)
             && self.nodes[first..].iter().all(|it| it.height == self.nodes[first].height)
         {
             self.gather(files, self.nodes_max, self.nodes[first].height + 1).await?;
@@ -111,7 +103,7 @@ impl Tree {
         let Part { shard, last, .. } = nodes[count - 1].part;
         let data_files = nodes.iter().map(|it| it.data_files).sum();
         let data_bytes = nodes.iter().map(|it| it.data_bytes).sum();
-        let file = write(files, &self.folder, nodes).await?;
+        let file = files.write(&self.folder, &nodes).await?;
         self.nodes.push(Node { part: Part { shard, last, file }, height, data_files, data_bytes });
         Ok(())
     }

@@ -6,7 +6,7 @@
 
 use super::files::{self, NewFiles};
 use super::format::{Copied, Entries, File, History, Node, Part, Tail, Trim};
-use super::index::{self, Tree};
+use super::index::Tree;
 use super::{Result, Sizes, Target};
 use crate::cut::{Closed, Cut};
 use crate::{Cluster, Stretches, all_shards, heads, seek, stored_bytes, unexpected};
@@ -214,7 +214,7 @@ async fn seal(
         done += 1;
         progress(done, ends.len() as u64);
     }
-    history.sealed.push(index::write(files, "ledgers", nodes).await?);
+    history.sealed.push(files.write("ledgers", &nodes).await?);
     Ok(std::mem::take(&mut history.tail))
 }
 

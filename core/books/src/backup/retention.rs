@@ -15,7 +15,6 @@ use super::writer::check_origin;
 use super::{Error, Result, Target, files, ledgers, reader};
 use crate::Cluster;
 use kassa_contract::ledger::{LedgerTime, Origin};
-use kassa_contract::level::Level;
 use std::collections::BTreeMap;
 
 /// What `kassa backup --keep` asks for.
@@ -65,38 +64,11 @@ impl Dropped {
 }
 
 impl Keep {
-    /// # Errors
-    /// If the cluster does not answer, or `drops_trimmed` is set below cluster level 3.
-    pub async fn check_level(self, cluster: &impl Cluster) -> Result<()> {
-        if self.drops_trimmed && cluster.level().await? < Level::COMMERCE {
-            return Err(Error::Refused(
-                "--drop-trimmed needs cluster level 3, because kassa 0.2.0 cannot read a backup with dropped entries\n\
-                 run `kassa upgrade` first, or give --keep alone"
-                    .to_owned(),
-            ));
-        }
-        Ok(())
-    }
-
     /// The earliest time that has to stay restorable. `now` is this machine's time. The period ends at the earlier of `now` and
     /// the backup's end, so nothing is dropped too soon if either this machine's clock or the cluster's is ahead.
     pub(super) fn cutoff(self, manifest: &Manifest, now: LedgerTime) -> LedgerTime {
         let until = manifest.histories.last().map(|history| history.until).unwrap_or_default();
         LedgerTime(until.min(now).0.saturating_sub(self.period_ms))
-    }
-
-    /// [`Policy::preview`] for a policy that keeps abandoned histories.
-    ///
-    /// # Errors
-    /// If the cluster or the target fails, or the backup's newest history cannot be continued.
-    pub async fn preview(
-        self,
-        target: &impl Target,
-        cluster: &impl Cluster,
-        origin: &Origin,
-        now: LedgerTime,
-    ) -> Result<Dropped> {
-        Policy::from(self).preview(target, cluster, origin, now).await
     }
 }
 
@@ -181,7 +153,6 @@ impl Policy {
         origin: &Origin,
         now: LedgerTime,
     ) -> Result<Dropped> {
-        self.keep.check_level(cluster).await?;
         // Listing the files is slow, so do it first, or the manifest would be stale by the end. The manifest may then name
         // a few files that the list lacks. The comparison checks those by reading them.
         let (sizes, inventory, mut attempts) = (target.sizes().await?, Inventory::default(), 1);

@@ -5,7 +5,7 @@
 
 use super::files::NewFiles;
 use super::format::{Copied, File, Node, Part, Records, Scan};
-use super::index::{self, Tree};
+use super::index::Tree;
 use super::{Result, Scope, Sizes, Target, ledgers};
 use crate::cut::wait_until_finished;
 use crate::{Cluster, all_shards, heads, shards_of, unexpected};
@@ -83,7 +83,7 @@ async fn scan_shards(
         done += 1;
         progress(done, shards.len() as u64);
     }
-    index::write(files, "scans", nodes).await
+    files.write("scans", &nodes).await
 }
 
 async fn scan_shard(

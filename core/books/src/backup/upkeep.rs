@@ -9,10 +9,9 @@
 
 use super::format::{File, History, Manifest, Scan};
 use super::index::{self, Walk};
-use super::retention::{Dropped, Keep, Policy};
+use super::retention::{Dropped, Policy};
 use super::writer::Writer;
 use super::{Error, FILES, Result, Scope, Target, files};
-use crate::Cluster;
 use kassa_contract::ledger::LedgerTime;
 use std::cell::{Cell, RefCell};
 
@@ -36,39 +35,19 @@ pub struct Upkeep {
 
 impl Upkeep {
     /// Call this before the writer's first run.
-    ///
-    /// # Errors
-    /// If the cluster's level does not allow `keep`, or the cluster does not answer.
-    pub async fn new(
-        writer: &Writer<'_, impl Target>,
-        cluster: &impl Cluster,
-        keep: Option<Keep>,
-    ) -> Result<Self> {
-        Self::with_policy(writer, cluster, keep.map(Policy::from)).await
-    }
-
-    /// Like [`Self::new`], with all options of retention.
-    ///
-    /// # Errors
-    /// If the cluster's level does not allow `policy`, or the cluster does not answer.
-    pub async fn with_policy(
-        writer: &Writer<'_, impl Target>,
-        cluster: &impl Cluster,
-        policy: Option<Policy>,
-    ) -> Result<Self> {
+    pub fn new(writer: &Writer<'_, impl Target>, policy: Option<Policy>) -> Self {
         if let Some(Policy { keep, .. }) = policy {
-            keep.check_level(cluster).await?;
             // By default, the writer keeps only the first scan (copy of all records) and the newest few. But the first can
             // be dropped only once another scan is older than the retention period. So keep some scans in between.
             writer.keep_a_scan_every(keep.period_ms / 4);
         }
-        Ok(Self {
+        Self {
             policy,
             measured: RefCell::new(None),
             cutoff: Cell::new(None),
             is_prepared: Cell::new(false),
             verified: RefCell::default(),
-        })
+        }
     }
 
     /// Whether the backup needs a new scan (a copy of records) now, and whether of all records or only of the carts.

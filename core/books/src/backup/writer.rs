@@ -232,7 +232,7 @@ impl<'a, T: Target> Writer<'a, T> {
         scope: Scope,
         mut progress: impl FnMut(u64, u64),
     ) -> Result<()> {
-        let files = NewFiles::new(self.target, self.number, &self.count, cluster.level().await?);
+        let files = NewFiles::new(self.target, self.number, &self.count);
         let is_waiting =
             self.scanned.borrow().as_ref().is_some_and(|it| [Scope::All, scope].contains(&it.scope));
         if is_waiting || self.is_scanning.replace(true) {
@@ -266,8 +266,7 @@ impl<'a, T: Target> Writer<'a, T> {
         let scanned = self.scanned.borrow().clone();
         let (cut, ends) = close(cluster).await?;
         let until = manifest.histories.last().map(|last| last.until).unwrap_or_default();
-        let level = cluster.level().await?;
-        super::levels::record(&mut manifest.origin, until, level);
+        super::levels::record(&mut manifest.origin, until, cluster.level().await?);
         let mut history = self.continue_or_end(cluster, &cut, &mut manifest.histories).await?;
         if let Some(Scanned { scope, scan, before }) = &scanned
             && ledgers::are_continued(cluster, &cut, before).await?
@@ -282,7 +281,7 @@ impl<'a, T: Target> Writer<'a, T> {
             return Err(Error::NeedsScan);
         };
 
-        let files = NewFiles::new(self.target, self.number, &self.count, level);
+        let files = NewFiles::new(self.target, self.number, &self.count);
         let extended = self.extend(cluster, &files, &mut history, (&cut, &ends), &mut progress).await;
         let replaced = match files.unless_failed(extended).await {
             Err(Error::Damaged(name, problem)) => {

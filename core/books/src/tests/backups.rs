@@ -1,5 +1,6 @@
 //! Runs the steps of `kassa backup --follow --keep` with a fake clock, on a backup in memory.
 
+mod format_1;
 mod latest;
 
 use super::*;
@@ -104,7 +105,7 @@ fn restored_days(moment: &Moment<'_, Files>) -> backup::Result<(u64, u64)> {
     Ok((orders.count() as u64 / ORDERS_A_DAY, verdict.checkouts / ORDERS_A_DAY))
 }
 
-struct AtLevel(Shop, Cell<Level>);
+struct AtLevel(Shop, Level);
 
 impl Cluster for AtLevel {
     fn shards(&self) -> u16 {
@@ -115,7 +116,7 @@ impl Cluster for AtLevel {
     }
     async fn pause(&self) {}
     async fn level(&self) -> Result<Level> {
-        Ok(self.1.get())
+        Ok(self.1)
     }
 }
 
@@ -137,10 +138,10 @@ struct Follower<'a> {
 
 impl<'a> Follower<'a> {
     fn start(files: &'a Files, level: Level, keep: Option<Keep>) -> Self {
-        let shop = AtLevel(Shop::new(), Cell::new(level));
+        let shop = AtLevel(Shop::new(), level);
         shop.0.stock(&stock::Command::Add { key: OpId(9), item: "pen".into(), units: 1_000_000 });
         let writer = now(Writer::open(files, &origin(), SIZES)).unwrap();
-        let upkeep = now(Upkeep::new(&writer, &shop, keep)).unwrap();
+        let upkeep = Upkeep::new(&writer, keep.map(Policy::from));
         let mut follower = Self { shop, writer, upkeep, day: 0, scans: Vec::new() };
         follower.scan(Scope::All);
         follower
@@ -164,7 +165,7 @@ impl<'a> Follower<'a> {
     }
 
     fn keep_once(&self, keep: Keep, local_time: u64) -> Option<Dropped> {
-        self.clean_up(&now(Upkeep::new(&self.writer, &self.shop, Some(keep))).unwrap(), local_time)
+        self.clean_up(&Upkeep::new(&self.writer, Some(keep.into())), local_time)
     }
 
     /// Sells at the start of each day, and follows four times a day. Each week, trims all but `untrimmed_days`.
@@ -259,24 +260,6 @@ fn frequent_scans_of_carts_leave_one_for_each_recent_day() {
 }
 
 #[test]
-fn format_1_is_written_until_the_upgrade_and_then_continued_in_format_2() {
-    let files = Files::default();
-    let mut follower = Follower::start(&files, Level::LEDGER, Some(keep(10, false)));
-    follower.pass(40, 3);
-    assert!(files.0.borrow()[MANIFEST].starts_with(br#"{"format":1,"#));
-    assert!(files.names(FILES).iter().all(|name| !name.contains(".z")));
-    assert!(files.history().times().start().0 > 10 * DAY_MS, "old scans are dropped");
-    assert!(now(keep(10, true).check_level(&follower.shop)).is_err());
-
-    follower.shop.1.set(Level::COMMERCE);
-    follower.pass(1, 3);
-    assert!(files.manifest().format() == 2 && files.history().sealed.len() == 1);
-    let mut moment = files.at(41 * DAY_MS);
-    moment.history.last_trim = moment.history.trimmed;
-    assert_eq!(restored_days(&moment), Ok((41, 41)), "no trimmed entry is dropped without leave");
-}
-
-#[test]
 fn retention_does_what_its_preview_says_and_a_running_restore_learns_of_it() {
     let files = Files::default();
     let mut follower = Follower::start(&files, Level::COMMERCE, None);
@@ -285,7 +268,8 @@ fn retention_does_what_its_preview_says_and_a_running_restore_learns_of_it() {
 
     let (old, latest, before) = (files.at(20 * DAY_MS), files.at(60 * DAY_MS), Files(files.0.clone()));
     let preview =
-        now(keep(1, true).preview(&files, &follower.shop, &origin(), LedgerTime(u64::MAX))).unwrap();
+        now(Policy::from(keep(1, true)).preview(&files, &follower.shop, &origin(), LedgerTime(u64::MAX)))
+            .unwrap();
     assert!(preview.files > 50 && files.0 == before.0);
     follower.keep_once(keep(1, true), u64::MAX);
     let freed =
@@ -331,7 +315,7 @@ fn a_scan_whose_lost_file_is_back_is_verified_again() {
     let name = files.names("files/scans/stock").pop().unwrap();
     follower.shop.0.advance(8 * DAY_MS);
     follower.run();
-    let upkeep = now(Upkeep::new(&follower.writer, &follower.shop, Some(keep(2, false)))).unwrap();
+    let upkeep = Upkeep::new(&follower.writer, Some(keep(2, false).into()));
     let stored = files.0.borrow_mut().remove(&name).unwrap();
     now(upkeep.prepare(&follower.writer, &files.manifest(), LedgerTime(8 * DAY_MS))).unwrap();
     files.0.borrow_mut().insert(name, stored);
@@ -378,7 +362,7 @@ fn histories_that_the_cluster_did_not_continue_stay_whole_until_they_are_given_u
     }
     for (days, histories) in [(30, 3), (1, 1)] {
         let policy = Policy { keep: keep(days, true), drops_abandoned: true };
-        let upkeep = now(Upkeep::with_policy(&follower.writer, &follower.shop, Some(policy))).unwrap();
+        let upkeep = Upkeep::new(&follower.writer, Some(policy));
         assert_eq!(follower.clean_up(&upkeep, u64::MAX).unwrap().after.histories.len(), histories);
     }
 }

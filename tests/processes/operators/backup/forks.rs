@@ -19,9 +19,7 @@ impl Shop {
         fs::create_dir_all(plan.data(0)).unwrap();
         let identity = Identity { pod, disk, fixed: Default::default(), formed: None, level: Level::FIRST };
         identity.persist(&plan.data(0)).unwrap();
-        let shop = Self { pods: plan.start_all(), plan, dir };
-        shop.send("PUT items/MUG", &json!({"price": "1"}));
-        shop
+        Self { pods: plan.start_all(), plan, dir }.filled()
     }
 
     fn events(&self) -> Vec<Value> {

@@ -90,13 +90,13 @@ fn the_only_copy_of_lost_orders_goes_only_on_request() {
 }
 
 #[test]
-fn drop_trimmed_is_refused_at_level_2_before_the_backup_is_taken_over() {
+fn a_cluster_of_level_2_is_backed_up_with_all_of_retention() {
     let shop = Shop::start_at_level_2();
-    expect(0, &mut shop.backup(&[]));
-    let manifest = || fs::read_to_string(shop.path("backup/kassa-backup.json")).unwrap();
-    let before = manifest();
-    assert!(expect(3, &mut shop.backup(&DROP)).contains("--drop-trimmed needs cluster level 3"));
-    assert_eq!(manifest(), before, "a new writer in the manifest would stop a running `--follow`");
+    shop.back_up_and_trim();
+    expect(0, &mut shop.backup(&DROP));
+    let manifest = Manifest::decode(&fs::read(shop.path("backup/kassa-backup.json")).unwrap()).unwrap();
+    assert!(manifest.format() == 2 && !manifest.histories[0].dropped_below.is_empty());
+    expect(0, &mut shop.restore("restored", &[]));
 }
 
 #[test]

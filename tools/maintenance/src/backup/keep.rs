@@ -5,7 +5,7 @@ use indicatif::HumanBytes;
 use kassa_books::backup::format::{History, Manifest};
 use kassa_books::backup::inventory::Damage;
 use kassa_books::backup::reader;
-use kassa_books::backup::retention::{Dropped, Keep, Policy};
+use kassa_books::backup::retention::{Dropped, Policy};
 use kassa_books::shapes;
 use kassa_client::books::Remote;
 use kassa_client::operate::Cluster;
@@ -14,19 +14,11 @@ use kassa_terminal::fail::Exit;
 use kassa_terminal::print;
 use std::time::UNIX_EPOCH;
 
-/// Prints what `keep` would drop now. Takes no lock, and writes nothing.
+/// Prints what `policy` would drop now. Takes no lock, and writes nothing.
 ///
 /// # Errors
 /// If the cluster or the target fails, or the backup cannot be continued.
-pub fn dry_run(cluster: &Cluster, place: Location, keep: Keep) -> anyhow::Result<Exit> {
-    dry_run_with_policy(cluster, place, keep.into())
-}
-
-/// Like [`dry_run`], with all options of retention.
-///
-/// # Errors
-/// As for [`dry_run`].
-pub fn dry_run_with_policy(cluster: &Cluster, place: Location, policy: Policy) -> anyhow::Result<Exit> {
+pub fn dry_run(cluster: &Cluster, place: Location, policy: Policy) -> anyhow::Result<Exit> {
     kassa_client::runtime()?.block_on(async {
         let remote = Remote::connect(cluster).await?;
         let store = place.open(Use::Read)?;

@@ -33,13 +33,8 @@ impl<'a> Keeper<'a> {
     /// # Errors
     /// If the target fails, or its manifest is damaged or belongs to another cluster.
     pub async fn open(store: &'a Store, remote: &Remote, policy: Option<Policy>) -> Result<Self> {
-        // Check `policy` before opening the writer. Opening takes the backup over and so stops any running
-        // `kassa backup --follow`, which a refused command must not do.
-        if let Some(Policy { keep, .. }) = policy {
-            keep.check_level(remote).await?;
-        }
         let writer = Writer::open(store, &remote.origin, Sizes::of(remote.origin.shards)).await?;
-        let upkeep = Upkeep::with_policy(&writer, remote, policy).await?;
+        let upkeep = Upkeep::new(&writer, policy);
         Ok(Self {
             store,
             writer,

@@ -18,7 +18,7 @@ pub(crate) mod temporary;
 use crate::target::{Location, Use};
 use kassa_books::backup::Scope;
 use kassa_books::backup::format::Manifest;
-use kassa_books::backup::retention::{Keep, Policy};
+use kassa_books::backup::retention::Policy;
 use kassa_client::books::Remote;
 use kassa_client::operate::Cluster;
 use kassa_terminal::exit::say;
@@ -27,25 +27,11 @@ use kassa_terminal::print;
 use keeper::Keeper;
 
 /// Brings the backup up to date, and prints which times it can restore. `full` asks for a new copy of all records, besides
-/// the new ledger entries and the carts. With `follows`, continues until a signal arrives. With `keep`, drops what has expired.
+/// the new ledger entries and the carts. With `follows`, continues until a signal arrives. With a `policy`, drops what has expired.
 ///
 /// # Errors
 /// If the cluster or the target fails, or the manifest there is damaged or of another cluster.
 pub fn run(
-    cluster: &Cluster,
-    place: Location,
-    follows: bool,
-    full: bool,
-    keep: Option<Keep>,
-) -> anyhow::Result<Exit> {
-    run_with_policy(cluster, place, follows, full, keep.map(Policy::from))
-}
-
-/// Like [`run`], with all options of retention.
-///
-/// # Errors
-/// As for [`run`].
-pub fn run_with_policy(
     cluster: &Cluster,
     place: Location,
     follows: bool,

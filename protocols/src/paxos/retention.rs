@@ -6,7 +6,7 @@
 //! busy shard.
 //!
 //! A replica sets no limit on these entries. The caller watches [`Replica::retained_bytes`] of all its replicas together. If they
-//! take too much, it calls [`Replica::release_for_absent`], and then [`Replica::release_retained`].
+//! take too much, it calls [`Replica::release_least_useful`].
 
 use super::{Replica, Role};
 use crate::ids::PodId;
@@ -62,19 +62,26 @@ impl Replica {
         self.log.retained_bytes()
     }
 
-    /// Whether any entries are kept for an absent member.
-    #[must_use]
-    pub fn retains_for_absent(&self) -> bool {
+    /// Makes one of `replicas` drop entries that it keeps only for peers, which will then need a snapshot.
+    ///
+    /// The entries for absent members go first, since a connected peer is sure to fetch its own. Of those, a follower's go first.
+    /// Among equals, the replica that retains the most gives way. It keeps nothing for an absent member until that reports again.
+    pub fn release_least_useful<'a>(replicas: impl Iterator<Item = &'a mut Self>) {
+        let first = replicas
+            .max_by_key(|it| (it.retains_for_absent().then(|| !it.is_leading()), it.retained_bytes()));
+        match first {
+            Some(replica) if replica.retains_for_absent() => replica.release_where(Kept::is_for_absent),
+            Some(replica) => replica.release_retained(),
+            None => {}
+        }
+    }
+
+    fn retains_for_absent(&self) -> bool {
         self.retained_bytes() > 0 && self.peers.iter().any(|peer| peer.kept.is_some_and(Kept::is_for_absent))
     }
 
-    /// Drops the entries that are kept only for absent members. None are kept for those members until they report again.
-    pub fn release_for_absent(&mut self) {
-        self.release_where(Kept::is_for_absent);
-    }
-
-    /// Drops the entries that are kept only for peers. Those peers will need a snapshot.
-    pub fn release_retained(&mut self) {
+    /// Drops all entries that are kept only for peers.
+    pub(super) fn release_retained(&mut self) {
         self.release_where(|_| true);
     }
 

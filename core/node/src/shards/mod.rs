@@ -27,6 +27,7 @@ use cluster::ClusterShard;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
+use kassa_protocols::paxos::Replica;
 use kassa_protocols::tables::{Disk, State};
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::batch::Load;
@@ -201,17 +202,11 @@ impl Shards {
         }
     }
 
-    /// Keeps the log entries that are retained for peers within their limit, at the cost of the shards that retain the most. The
-    /// entries for absent members go first, since a connected peer is sure to fetch its own. Of those, a follower's go first.
+    /// Keeps the log entries that are retained for peers within their limit.
     fn limit_retained(&mut self) {
         while self.retained_bytes() > self.config.limits.retained_bytes_max {
             let replicas = self.groups_mut().map(|group| group.replica_mut());
-            let first = replicas
-                .max_by_key(|it| (it.retains_for_absent().then(|| !it.is_leading()), it.retained_bytes()));
-            match first.expect("the cluster group is always here") {
-                replica if replica.retains_for_absent() => replica.release_for_absent(),
-                replica => replica.release_retained(),
-            }
+            Replica::release_least_useful(replicas);
         }
     }
 

@@ -69,7 +69,7 @@ fn the_entries_for_an_absent_member_go_once_it_has_a_new_disk() {
 #[test]
 fn a_leader_that_has_let_go_keeps_nothing_until_the_member_reports() {
     let mut cluster = after_an_outage();
-    cluster.step(LEADER, |leader, _| leader.release_for_absent());
+    cluster.step(LEADER, |leader, _| Replica::release_least_useful([leader].into_iter()));
     // The link comes up, and breaks before the member says anything.
     for up in [true, false] {
         cluster.step(LEADER, |leader, now| leader.link(now, ABSENT, up));
@@ -82,6 +82,28 @@ fn a_leader_that_has_let_go_keeps_nothing_until_the_member_reports() {
     cluster.crash(ABSENT, 0);
     outgrow_history(&mut cluster);
     assert!(retained_bytes(&mut cluster, LEADER) >= HISTORY_BYTES_MAX);
+}
+
+/// Three shards share a budget. The one that retains the most is the last to give way.
+#[test]
+fn entries_for_absent_members_go_before_those_that_a_connected_peer_fetches() {
+    let mut fetched = running();
+    fetched.step(FOLLOWER, |follower, _| follower.snapshot_taken(ABSENT));
+    (0..3).for_each(|_| outgrow_history(&mut fetched));
+    let mut led = after_an_outage();
+    outgrow_history(&mut led);
+    let mut followed = running();
+    followed.crash(ABSENT, 0);
+    outgrow_history(&mut followed);
+
+    let mut replicas = [(&mut fetched, FOLLOWER), (&mut led, LEADER), (&mut followed, FOLLOWER)]
+        .map(|(cluster, pod)| cluster.pod(pod).replica.take().expect("it runs"));
+    let [most, middle, least] = replicas.each_ref().map(Replica::retained_bytes);
+    assert!(most > middle && middle > least && least > 0);
+    for left in [[most, middle, 0], [most, 0, 0], [0, 0, 0]] {
+        Replica::release_least_useful(replicas.iter_mut());
+        assert_eq!(replicas.each_ref().map(Replica::retained_bytes), left);
+    }
 }
 
 #[test]

@@ -180,9 +180,10 @@ impl Plan {
         let holds_up_forget =
             self.avoids_waiting() && holding.spare().any(|pod| !self.is_wanted(pod) && !is_up(pod));
         let is_urgent = |pod| !self.degraded.contains(&(pod, shard)) && (is_degraded || holds_up_forget);
+        let destinations = [newest, self.destination_before_loss(shard, holding)];
         let is_gone = |pod: PodId| {
             if pods.contains(&pod) {
-                Some(pod) == newest && !is_up(pod) && is_urgent(pod)
+                destinations.contains(&Some(pod)) && !is_up(pod) && is_urgent(pod)
             } else {
                 Some(pod) == newest || !is_up(pod)
             }
@@ -192,6 +193,14 @@ impl Plan {
         let of_module = || Loads::new(self, moving, shard.module, pods);
         let instead = spare.or_else(|| of_module().successor(&holding.wanted, gone, is_up))?;
         Some(swap(&holding.wanted, gone, instead))
+    }
+
+    /// The pod that a shard was moving to when another of its pods lost a disk. The replica on the new disk is then the
+    /// newest, so [`Holding::newest`] no longer names the destination.
+    fn destination_before_loss(&self, shard: Shard, holding: &Holding) -> Option<PodId> {
+        let intact = holding.held.iter().filter(|(pod, _)| !self.degraded.contains(&(**pod, shard)));
+        let (&pod, &replica) = intact.max_by_key(|(_, replica)| **replica)?;
+        holding.spare().any(|source| holding.held[&source] < replica).then_some(pod)
     }
 }
 

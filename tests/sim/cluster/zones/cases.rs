@@ -11,6 +11,7 @@ use crate::world::{World, pod_id};
 use kassa_contract::request::{NotForgotten, Op, Refusal};
 use kassa_protocols::paxos;
 use kassa_protocols::startup_quorum::StartupQuorum;
+use kassa_shop::plan::Holding;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use std::cell::Cell;
@@ -44,6 +45,15 @@ fn grow(scenario: Scenario, seed: u64) -> World {
     world.comes_to(|world| world.size.is_some());
     world.done(0, Op::Scale(size.into())).expect("the fault may have asked a pod that does not run");
     world
+}
+
+/// A cluster without zones that has just been told to grow by pod 3, which is far from the others.
+fn growing_by_a_far_pod() -> World {
+    let mut conditions = Conditions::at_distance(4, 0);
+    (0..3).for_each(|pod| {
+        (conditions.round_trips_us[pod][3], conditions.round_trips_us[3][pod]) = (300_000, 300_000)
+    });
+    grow(Scenario { zones: Vec::new(), conditions, ..in_zones(&[0; 4], 3) }, 0)
 }
 
 /// A cluster under load that has grown from three pods, and has spread its shards over these zones.
@@ -116,11 +126,7 @@ fn a_refill_does_not_wait_for_a_new_vote() {
 #[test]
 fn a_refill_does_not_wait_for_a_member_that_waits_for_it() {
     // Pod 3 is far away, so the plan gives it a shard before it has caught up with the cluster group.
-    let mut conditions = Conditions::at_distance(4, 0);
-    (0..3).for_each(|pod| {
-        (conditions.round_trips_us[pod][3], conditions.round_trips_us[3][pod]) = (300_000, 300_000)
-    });
-    let mut world = grow(Scenario { zones: Vec::new(), conditions, ..in_zones(&[0; 4], 3) }, 0);
+    let mut world = growing_by_a_far_pod();
     let has_a_shard =
         |world: &World| world.pods[0].node().is_some_and(|it| it.shards().plan().holds(pod_id(3)));
     until(&mut world, 5_000_000, has_a_shard).expect("nothing spins");
@@ -131,6 +137,27 @@ fn a_refill_does_not_wait_for_a_member_that_waits_for_it() {
         "pod 3 is replaced first"
     );
     world.comes_to(|world| !world.pods[1].is_lost());
+    assert!(world.comes_to(|world| world.is_whole(1) && world.is_whole(3)), "each pod waits for the other");
+}
+
+/// A shard of pod 1 is moving to pod 3 when pod 1's disk is replaced. Pod 3 is replaced only after that refill.
+#[test]
+fn a_refill_does_not_wait_for_a_destination_that_waits_for_it() {
+    // Pod 3 is far away, so that the move takes a while.
+    let mut world = growing_by_a_far_pod();
+    let is_shared = |holding: &Holding| {
+        !holding.is_placed && [1, 3].iter().all(|&pod| holding.wanted.contains(&pod_id(pod)))
+    };
+    let is_moving = |world: &World| {
+        world.pods[0].node().is_some_and(|it| it.shards().plan().shards().values().any(is_shared))
+    };
+    until(&mut world, 20_000_000, is_moving).expect("nothing spins");
+    assert!(is_moving(&world));
+    world.destroy_disk(1, 0);
+    until(&mut world, 40_000_000, |world| !world.pods[1].is_lost()).expect("nothing spins");
+    world.destroy_disk(3, 0);
+    assert!(is_moving(&world) && !world.is_whole(1), "the move has outlasted the replacement");
+    world.comes_to(|world| !world.pods[3].is_lost());
     assert!(world.comes_to(|world| world.is_whole(1) && world.is_whole(3)), "each pod waits for the other");
 }
 

@@ -227,6 +227,25 @@ fn a_pod_that_is_gone_for_good_while_its_shards_move_holds_up_nothing() {
 }
 
 #[test]
+fn a_refill_does_not_wait_for_the_destination_of_an_earlier_move() {
+    let shard = Shard::new(Module::Payment, 0);
+    let redirected = |is_moving: bool, down: u8| {
+        let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+        let mut plan = Plan::default();
+        plan.begin(&pods(0..4), [(shard, Holding::first(pods(0..3)))].into());
+        if is_moving {
+            plan.place(&mut view, shard, pods([3, 1, 2]));
+        }
+        plan.lost(&mut view, PodId(1));
+        plan.stuck_move(|pod| pod != PodId(down)).map(|(_, wanted)| wanted)
+    };
+    assert_eq!(redirected(true, 3), Some(pods(0..3)), "p3 may wait with an empty disk for the refill of p1");
+    assert_eq!(redirected(true, 2), None, "a member that is down stays");
+    assert_eq!(redirected(true, 1), None, "so does the pod that is refilled");
+    assert_eq!(redirected(false, 2), None);
+}
+
+#[test]
 fn a_pod_that_dies_while_it_leaves_holds_up_nothing() {
     let (mut plan, mut view) = payment_on(4, 4);
     plan.scale(&mut view, 3).expect("enough for three copies");

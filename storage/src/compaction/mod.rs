@@ -33,7 +33,7 @@ use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Database, Keyspace};
 use garbage::Garbage;
 use merge::{Outcome, Pace};
-use policy::{LAST, LEVELS, Level, ROOM_PARTS, Shape};
+use policy::{FILE_BYTES, LAST, LEVELS, Level, ROOM_PARTS, Shape};
 pub use replaced::Replaced;
 pub use room::Room;
 use room::{Purpose, Space};
@@ -190,6 +190,8 @@ impl Compactor {
             // Move the deepest level, which has the oldest data, first. Lookups then still find newer values first.
             let mut filled = (1..to).rev().filter(|&from| self.tree.runs(from) > 0);
             filled.try_for_each(|from| self.tree.move_runs(from, to))?;
+        } else if self.pinned.is_none() {
+            self.make_way_for_level_1()?;
         }
         (2..LEVELS).try_for_each(|level| self.begin_merge(level))
     }
@@ -247,8 +249,7 @@ impl Compactor {
         if !self.shape().needs_pieces() {
             return Ok(());
         }
-        self.hurry_down_to(LAST);
-        if !self.merges.is_empty() || self.replaced.has_leftovers() {
+        if !self.have_merges_ended() || self.replaced.has_leftovers() {
             return Ok(());
         }
         let room = self.space().room_for(Purpose::Merge);
@@ -259,6 +260,33 @@ impl Compactor {
             self.replaced.expect_leftovers();
         }
         Ok(())
+    }
+
+    /// Empties a level on a short disk, if level 1 is large and cannot move down.
+    ///
+    /// The reserve grows with level 1, and would leave no room for the merge that lets it move. Snapshots would wait for ever.
+    fn make_way_for_level_1(&mut self) -> fjall::Result<()> {
+        if self.tree.bytes(1) >= FILE_BYTES
+            && self.space().is_short()
+            && let Some((upper, lower)) = self.shape().smallest_neighbours()
+            && self.have_merges_ended()
+        {
+            self.merge_within_reserve(upper, lower)?;
+        }
+        Ok(())
+    }
+
+    /// Merges two levels at full speed, if that fits with the help of the reserve. Says whether they are merged.
+    fn merge_within_reserve(&mut self, upper: usize, lower: usize) -> fjall::Result<bool> {
+        let bytes = self.tree.bytes(upper) + self.tree.bytes(lower);
+        if !self.replaced.is_empty() || bytes > self.space().room_for(Purpose::Purge) {
+            return Ok(false);
+        }
+        let outcome = self.tree.merge(upper, lower, None, Some(self.room.claim(Purpose::Purge, bytes)))?;
+        if outcome != Outcome::Done {
+            self.replaced.expect_leftovers();
+        }
+        Ok(outcome == Outcome::Done)
     }
 
     /// The level that the runs above it should move down to, if any. Runs never move into or past a level that is being
@@ -293,6 +321,12 @@ impl Compactor {
 
     fn hurry_down_to(&self, level: usize) {
         self.merges.range(..=level).for_each(|(_, merge)| merge.hurry.store(true, Relaxed));
+    }
+
+    /// Hurries the background merges, and says whether all have ended.
+    fn have_merges_ended(&self) -> bool {
+        self.hurry_down_to(LAST);
+        self.merges.is_empty()
     }
 
     /// Begins to merge the runs of a level in the background, if it has several, and the records that it keeps may fit.

@@ -15,6 +15,8 @@ pub const FILE_BYTES: u64 = 64_000_000;
 const RATIO_MIN: f64 = 0.4;
 /// A merge of whole levels may claim `1 / ROOM_PARTS` of the room for merges. It takes long, and the stores grow meanwhile.
 pub const ROOM_PARTS: u64 = 2;
+/// Two levels make way for level 1 only if they are at most this many times as large.
+const NEIGHBOURS_TIMES_MAX: u64 = 4;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Level {
@@ -47,6 +49,15 @@ impl Shape {
     /// enough to merge.
     pub fn needs_pieces(&self) -> bool {
         !self.fits() && (self.is_due(LAST) || self.bytes_above(LAST) > self.room)
+    }
+
+    /// The two filled levels, with none between them, that are smallest together. `None` if their merge would cost much more
+    /// than the merges of level 0, each of which rewrites level 1.
+    pub fn smallest_neighbours(&self) -> Option<(usize, usize)> {
+        let filled: Vec<usize> = (1..LEVELS).filter(|&level| self.levels[level].runs > 0).collect();
+        let bytes = |pair: &&[usize; 2]| pair.iter().map(|&level| self.levels[level].bytes).sum::<u64>();
+        let pair @ &[upper, lower] = filled.array_windows().min_by_key(bytes)?;
+        (bytes(&pair) <= NEIGHBOURS_TIMES_MAX * self.levels[1].bytes).then_some((upper, lower))
     }
 
     /// Whether the disk has room to make one run of the levels from 1 to `level`. A single run only moves.

@@ -107,23 +107,10 @@ impl Compactor {
     /// Says whether a level between level 1 and `level` is empty. If none is, tries to empty level 2 into level 1.
     fn has_empty_level_above(&mut self, level: usize) -> fjall::Result<bool> {
         let has_empty_level = |tree: &Tree| (2..level).any(|above| tree.runs(above) == 0);
-        let bytes = self.tree.bytes(1) + self.tree.bytes(2);
-        if !has_empty_level(&self.tree)
-            && self.replaced.is_empty()
-            && bytes <= self.space().room_for(Purpose::Purge)
-        {
-            match self.tree.merge(1, 2, None, Some(self.room.claim(Purpose::Purge, bytes)))? {
-                Outcome::Done => self.tree.move_runs(2, 1)?,
-                Outcome::GivenUp { .. } => self.replaced.expect_leftovers(),
-            }
+        if !has_empty_level(&self.tree) && self.merge_within_reserve(1, 2)? {
+            self.tree.move_runs(2, 1)?;
         }
         Ok(has_empty_level(&self.tree))
-    }
-
-    /// Hurries the background merges, and says whether all have ended.
-    fn have_merges_ended(&self) -> bool {
-        self.hurry_down_to(LAST);
-        self.merges.is_empty()
     }
 }
 

@@ -6,7 +6,8 @@
 //! 2. Each other merge *claims* the bytes that it will write. It begins only if they fit beside the reserve and the other claims.
 //! 3. Snapshots get the rest.
 //!
-//! A purge may use the reserve too, because it runs at full speed, and frees more than it writes.
+//! A purge may use the reserve too, because it runs at full speed, and frees more than it writes. So may the merge that makes way
+//! for level 1, after which the reserve is smaller.
 
 use super::policy::FILE_BYTES;
 use super::tree::Tree;

@@ -154,6 +154,21 @@ fn the_reserve_grows_with_the_next_merge_of_level_0() {
     assert!(with_level_1 >= needs(&compactor) + 10 * MIB);
 }
 
+/// Level 1 takes 72 MiB, and the others 3 MiB each. The reserve leaves no room to merge any of them.
+#[test]
+fn a_large_level_1_does_not_keep_snapshots_waiting() {
+    for levels in [&[6, 5, 4, 3][..], &[6, 5, 4, 3, 2], &[6, 5, 4, 3, 3]] {
+        let directory = tempfile::tempdir().unwrap();
+        let (store, mut compactor) = with_runs(directory.path(), levels, 16);
+        add_run_to(&store, &compactor, 1, &[3], 1_150, 9);
+        delete_replaced_files(&mut compactor);
+        leave_room(&compactor, 0);
+        step_until(&mut compactor, "snapshots get room", |_| store.spare_bytes() > 10 * MIB);
+        assert_newest(&store, &[0, 1, 2], 16, u8::try_from(levels.len()).unwrap());
+        assert_newest(&store, &[3], 1_150, 9);
+    }
+}
+
 /// The files have garbage, so the merge is tried. What it keeps does not fit.
 #[test]
 fn a_merge_that_is_given_up_deletes_its_files_and_waits_for_more_room() {

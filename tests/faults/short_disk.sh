@@ -8,6 +8,8 @@
 # 3. On the manual's disk of twice the data and 1 GiB, it catches up OUTAGES times in a row. It is killed, and loses power, while it
 #    frees space. Five minutes later it uses at most 1.3 times the space of its peers, and 200 MiB.
 # 4. With a fifth of that disk free, it catches up, or waits until it gets room. With OLD, that release fills the disk first.
+#
+# It may wait only with less than 500 MiB free.
 # shellcheck source=tests/faults/pods.sh
 . "$(dirname "$0")/pods.sh"
 # shellcheck source=tests/faults/outage.sh
@@ -78,6 +80,7 @@ catch_up_or_wait() {
   expect_running 'on its short disk'
   if waits_for_room; then echo -n 'it waits for room'; else echo -n "it has caught up after $((SECONDS - began)) s"; fi
   echo ", with $(disk_mib 2) MiB of data and $(free_mib) MiB free"
+  if waits_for_room && [ "$(free_mib)" -ge 500 ]; then fail 'pod 2 waits, although its disk has room'; fi
   "$@"
   await_catch_up
   expect_snapshots

@@ -9,7 +9,7 @@
 use super::Compactor;
 use super::garbage::Found;
 use super::merge::Outcome;
-use super::policy::{FILE_BYTES, LAST};
+use super::policy::FILE_BYTES;
 use super::room::Purpose;
 use super::tree::Tree;
 use crate::record::GENERATIONS_KEY;

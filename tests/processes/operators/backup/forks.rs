@@ -4,7 +4,7 @@ use super::{Shop, last_time};
 use kassa_contract::level::Level;
 use kassa_fabric::identity::Identity;
 use kassa_testkit::{Plan, ask, eventually, expect, good, scratch};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;

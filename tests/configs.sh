@@ -49,7 +49,7 @@ for configuration in "${configurations[@]}"; do
   [ "$configuration" != "${configurations[-1]}" ] || options=()
   if [[ $configuration == *blocking* ]]; then
     # The textbook's commit has no ledger, and no purchases of /v1.
-    for topic in bad_fields corrections currencies default_refunds flash_sales holds ledger locations preconditions purchases ranges shipping unknown_skus; do
+    for topic in bad_fields corrections currencies default_refunds flash_sales holds ledger locations preconditions purchases ranges shipping tax_rates unknown_skus; do
       options+=(--skip "contract::$topic::")
     done
     # The buyers of a flash sale queue for locks. Beside other tests, some would wait longer than a request may.

@@ -4,11 +4,11 @@ use crate::adapter::{ClientId, Input, Message, Outcome, Request};
 use crate::conditions::{Conditions, JITTER_US_MAX, LARGE_PART_BYTES, LONG_HISTORY, ROUND_TRIP_US_MAX};
 use crate::lasting::{AWAY as FAR, SECOND_US, after_an_absence, recovery_us, run, steady, world};
 use crate::scenario::{LONG_LOG, Scenario};
-use crate::steps::{Steps, nothing};
-use crate::world::{World, pod_id};
+use crate::steps::Steps;
+use crate::world::World;
 use kassa_contract::request::{Op, UserId};
 use kassa_node::message::Response;
-use kassa_protocols::ids::OpId;
+use kassa_protocols::ids::{Module, OpId};
 use kassa_protocols::paxos;
 use kassa_protocols::time::Time;
 use std::cell::Cell;
@@ -200,25 +200,23 @@ fn a_pause_does_not_delay_the_next_request_for_entries() {
     }
     steps.paused[FAR] = 5_000;
     steps.run(10);
-    // The others give up their links to the pod, so they keep no entries for it, and it has to ask for a snapshot.
-    let link = |steps: &mut Steps, up| {
-        (0..FAR).for_each(|pod| steps.nodes[pod].step(steps.now, Input::Link { peer: pod_id(FAR), up }));
-    };
-    link(&mut steps, false);
     steps.loses = Box::new(|_, to, _| to == FAR);
-    (0..200).for_each(|_| drop(steps.done(0, add.clone())));
+    steps.done(0, add);
     while steps.paused[FAR] > 0 {
         steps.step();
     }
     steps.run(60);
-    link(&mut steps, true);
-    // Its first requests are lost.
-    steps.loses =
-        Box::new(|_, _, it| matches!(it, Message::Paxos { message: paxos::Message::CatchUp { .. }, .. }));
-    steps.run(150);
-    steps.loses = Box::new(nothing);
+    // Heartbeats tell the pod that it is behind, but no entries reach it.
+    let requests = Rc::new(Cell::new(0));
+    steps.loses = Box::new({
+        let requests = requests.clone();
+        move |_, to, it| {
+            let Message::Paxos { shard, message, .. } = it else { return false };
+            let is_request = matches!(message, paxos::Message::CatchUp { .. });
+            requests.set(requests.get() + u32::from(is_request && shard.module == Module::Stock));
+            is_request || to == FAR && !matches!(message, paxos::Message::Heartbeat { .. })
+        }
+    });
     steps.run(2_000);
-    let applied =
-        |pod: usize| Vec::from_iter(steps.nodes[pod].status().shards.iter().map(|shard| shard.applied));
-    assert_eq!(applied(FAR), applied(0));
+    assert!(requests.get() >= 2, "it has asked {} times", requests.get());
 }

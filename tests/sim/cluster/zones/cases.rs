@@ -164,7 +164,12 @@ fn a_refill_does_not_wait_for_a_destination_that_waits_for_it() {
 /// Five voters are wanted, but pod 4 is down. Pod 3 must not get its vote alone, or two of four voters would be in one zone.
 #[test]
 fn a_refill_adds_no_fourth_voter_while_the_fifth_is_down() {
-    let mut world = growing(&[0, 1, 2, 0, 1], 0);
+    // Only in some seeds does pod 3 catch up while the others still list it as waiting.
+    (0..12).for_each(adds_no_fourth_voter);
+}
+
+fn adds_no_fourth_voter(seed: u64) {
+    let mut world = growing(&[0, 1, 2, 0, 1], seed);
     let wants_five = |world: &World| {
         world
             .pods
@@ -179,7 +184,7 @@ fn a_refill_adds_no_fourth_voter_while_the_fifth_is_down() {
         let mut shards = world.statuses().into_iter().flat_map(|it| it.shards);
         shards.any(|it| it.module == "cluster" && it.replicas.len() == 4)
     };
-    assert!(!world.comes_to(has_four));
+    assert!(!world.comes_to(has_four), "seed {seed}");
     assert!(!world.pods[3].is_lost(), "the refill has begun");
     lead(&mut world).unwrap();
 }

@@ -36,7 +36,7 @@ use merge::{Outcome, Pace};
 use policy::{FILE_BYTES, LAST, LEVELS, Level, ROOM_PARTS, Shape};
 pub use replaced::Replaced;
 pub use room::Room;
-use room::{Purpose, Space};
+use room::{Priority, Space};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
@@ -252,10 +252,10 @@ impl Compactor {
         if !self.have_merges_ended() || self.replaced.has_leftovers() {
             return Ok(());
         }
-        let room = self.space().room_for(Purpose::Merge);
+        let room = self.space().room_for(Priority::Routine);
         let mut pieces = (2..LAST).rev().filter_map(|level| Some((level, self.tree.piece_bytes(level)?)));
         if let Some((level, bytes)) = pieces.find(|&(_, bytes)| bytes <= room)
-            && self.tree.merge_piece(level, self.room.claim(Purpose::Merge, bytes))? != Outcome::Done
+            && self.tree.merge_piece(level, self.room.claim(Priority::Routine, bytes))? != Outcome::Done
         {
             self.replaced.expect_leftovers();
         }
@@ -279,10 +279,10 @@ impl Compactor {
     /// Merges two levels at full speed, if that fits with the help of the reserve. Says whether they are merged.
     fn merge_within_reserve(&mut self, upper: usize, lower: usize) -> fjall::Result<bool> {
         let bytes = self.tree.bytes(upper) + self.tree.bytes(lower);
-        if !self.replaced.is_empty() || bytes > self.space().room_for(Purpose::Purge) {
+        if !self.replaced.is_empty() || bytes > self.space().room_for(Priority::Urgent) {
             return Ok(false);
         }
-        let outcome = self.tree.merge(upper, lower, None, Some(self.room.claim(Purpose::Purge, bytes)))?;
+        let outcome = self.tree.merge(upper, lower, None, Some(self.room.claim(Priority::Urgent, bytes)))?;
         if outcome != Outcome::Done {
             self.replaced.expect_leftovers();
         }
@@ -305,7 +305,7 @@ impl Compactor {
 
     fn shape(&self) -> Shape {
         let mut shape =
-            Shape { room: self.space().room_for(Purpose::Merge) / ROOM_PARTS, ..Shape::default() };
+            Shape { room: self.space().room_for(Priority::Routine) / ROOM_PARTS, ..Shape::default() };
         for (level, files) in
             shape.levels.iter_mut().zip(self.tree.records.tree.current_version().iter_levels())
         {
@@ -335,14 +335,14 @@ impl Compactor {
             return Ok(());
         }
         let bytes = self.tree.bytes(level);
-        let (purpose, garbage_prefixes) = if bytes <= self.space().room_for(Purpose::Merge) {
-            (Purpose::Merge, 0)
+        let (priority, garbage_prefixes) = if bytes <= self.space().room_for(Priority::Routine) {
+            (Priority::Routine, 0)
         } else {
             let Some(garbage_prefixes) = self.garbage_worth_a_try(level)? else { return Ok(()) };
-            (Purpose::Purge, garbage_prefixes)
+            (Priority::Urgent, garbage_prefixes)
         };
-        let claim = self.room.claim(purpose, bytes.min(self.space().room_for(purpose)));
-        let (hurry, (ended, result)) = (Arc::new(AtomicBool::new(purpose == Purpose::Purge)), channel());
+        let claim = self.room.claim(priority, bytes.min(self.space().room_for(priority)));
+        let (hurry, (ended, result)) = (Arc::new(AtomicBool::new(priority == Priority::Urgent)), channel());
         let _thread = Background::start("store-merge", {
             let (tree, hurry) = (self.tree.clone(), hurry.clone());
             // The send fails only if the store is closing, and the result no longer matters.
@@ -366,7 +366,7 @@ impl Compactor {
         let clean_bytes = self.tree.bytes(level).saturating_sub(files().map(|file| file.bytes).sum());
         let tried = self.given_up.get(&level).filter(|it| it.garbage_prefixes >= garbage_prefixes);
         let bytes_min = clean_bytes.max(tried.map_or(0, |it| 2 * it.written_bytes));
-        let may_fit = garbage_prefixes > 0 && bytes_min < self.space().room_for(Purpose::Purge);
+        let may_fit = garbage_prefixes > 0 && bytes_min < self.space().room_for(Priority::Urgent);
         Ok(may_fit.then_some(garbage_prefixes))
     }
 }

@@ -10,7 +10,7 @@ use super::Compactor;
 use super::garbage::Found;
 use super::merge::Outcome;
 use super::policy::FILE_BYTES;
-use super::room::Purpose;
+use super::room::Priority;
 use super::tree::Tree;
 use crate::record::GENERATIONS_KEY;
 use fjall::{AbstractTree, UserKey};
@@ -58,11 +58,11 @@ impl Compactor {
             return Ok(());
         };
         // The reserve may be used for one file only, so the file that was replaced last must have left the disk.
-        if bytes > self.space().room_for(Purpose::Merge) && !self.replaced.is_empty() {
+        if bytes > self.space().room_for(Priority::Routine) && !self.replaced.is_empty() {
             return Ok(());
         }
         if let Outcome::GivenUp { .. } =
-            self.tree.merge_piece(level, self.room.claim(Purpose::Purge, bytes))?
+            self.tree.merge_piece(level, self.room.claim(Priority::Urgent, bytes))?
         {
             self.replaced.expect_leftovers();
             self.pinned = None;
@@ -72,7 +72,7 @@ impl Compactor {
 
     /// Pins files of the deepest level that has garbage which can be purged now.
     fn pin_deepest_level(&mut self, found: &[Found]) -> fjall::Result<()> {
-        let room = self.space().room_for(Purpose::Purge);
+        let room = self.space().room_for(Priority::Urgent);
         // A level with several runs loses its garbage when they are merged.
         let can_be_purged =
             |file: &&Found| self.tree.runs(file.level) == 1 && (!file.has_live_records || file.bytes <= room);

@@ -6,8 +6,8 @@
 //! 2. Each other merge *claims* the bytes that it will write. It begins only if they fit beside the reserve and the other claims.
 //! 3. Snapshots get the rest.
 //!
-//! A purge may use the reserve too, because it runs at full speed, and frees more than it writes. So may the merge that makes way
-//! for level 1, after which the reserve is smaller.
+//! An *urgent* merge may use the reserve too, because it runs at full speed, and leaves more room than it found. A purge is
+//! urgent, and so is the merge that makes way for level 1, after which the reserve is smaller.
 
 use super::policy::FILE_BYTES;
 use super::tree::Tree;
@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-/// The part of the reserve that even a purge leaves free, for the pod's log and for what the stores write meanwhile.
+/// The part of the reserve that even an urgent merge leaves free, for the pod's log and for what the stores write meanwhile.
 pub const FREE_BYTES_MIN: u64 = 32 << 20;
 /// The size that a store's journal reaches. fjall begins a new one at the first flush above 64 MB.
 const JOURNAL_BYTES: u64 = 72 << 20;
@@ -43,17 +43,17 @@ pub struct Space {
     claimed: u64,
 }
 
-/// What a merge is for, which decides how much of the disk it must leave free.
+/// Whether a merge may use the reserve.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Purpose {
-    Merge,
-    Purge,
+pub enum Priority {
+    Routine,
+    Urgent,
 }
 
 /// The bytes that a running merge has yet to write. Dropping the claim returns them to the account.
 pub struct Claim {
     room: Arc<Room>,
-    purpose: Purpose,
+    priority: Priority,
     bytes: u64,
 }
 
@@ -90,9 +90,9 @@ impl Room {
         disk_bytes.map_or_else(|| free_bytes(dir), |it| it.saturating_sub(super::tests::bytes_on_disk(dir)))
     }
 
-    pub(super) fn claim(self: &Arc<Self>, purpose: Purpose, bytes: u64) -> Claim {
+    pub(super) fn claim(self: &Arc<Self>, priority: Priority, bytes: u64) -> Claim {
         self.claimed_bytes.fetch_add(bytes, Relaxed);
-        Claim { room: self.clone(), purpose, bytes }
+        Claim { room: self.clone(), priority, bytes }
     }
 }
 
@@ -107,23 +107,23 @@ fn reserve_of(tree: &Tree) -> u64 {
 
 impl Space {
     /// How many bytes a further merge may write.
-    pub const fn room_for(&self, purpose: Purpose) -> u64 {
-        self.free.saturating_sub(self.kept_free_by(purpose) + self.claimed)
+    pub const fn room_for(&self, priority: Priority) -> u64 {
+        self.free.saturating_sub(self.kept_free_by(priority) + self.claimed)
     }
 
     /// How many more bytes of snapshots fit. They leave room to rewrite one file, so that what they replace can be purged.
     pub const fn room_for_snapshots(&self) -> u64 {
-        self.room_for(Purpose::Merge).saturating_sub(FILE_BYTES)
+        self.room_for(Priority::Routine).saturating_sub(FILE_BYTES)
     }
 
     pub const fn is_short(&self) -> bool {
         self.room_for_snapshots() < SHORT_BYTES
     }
 
-    const fn kept_free_by(&self, purpose: Purpose) -> u64 {
-        match purpose {
-            Purpose::Merge => self.reserve,
-            Purpose::Purge => FREE_BYTES_MIN,
+    const fn kept_free_by(&self, priority: Priority) -> u64 {
+        match priority {
+            Priority::Routine => self.reserve,
+            Priority::Urgent => FREE_BYTES_MIN,
         }
     }
 }
@@ -133,7 +133,7 @@ impl Claim {
     pub fn spend(&mut self, bytes: u64, dir: &Path) -> bool {
         self.release(bytes.min(self.bytes));
         let space = self.room.space(dir);
-        space.free >= space.kept_free_by(self.purpose)
+        space.free >= space.kept_free_by(self.priority)
     }
 
     fn release(&mut self, bytes: u64) {

@@ -77,7 +77,7 @@ fn garbage_leaves_a_short_disk_whatever_the_levels_look_like() {
         let (store, mut compactor) = with_runs(directory.path(), levels, 16);
         store.clear(&[1]).unwrap();
         leave_room_for_purge(&compactor, 11 * MIB / 2);
-        assert_eq!(compactor.space().room_for(Purpose::Merge), 0);
+        assert_eq!(compactor.space().room_for(Priority::Routine), 0);
         let bytes_max = levels.len() as u64 * 9 * MIB / 4;
         step_until(&mut compactor, "it is purged", |it| {
             leftovers(&store) == 0 && !it.garbage.is_due(true) && bytes_on_disk(directory.path()) < bytes_max
@@ -135,7 +135,7 @@ fn the_merge_of_one_store_takes_room_from_the_others_and_from_snapshots() {
     let directory = tempfile::tempdir().unwrap();
     let (store, mut compactor) = with_runs(directory.path(), &[6, 6], 16);
     leave_room(&compactor, 100 * MIB);
-    let claim = store.room.claim(Purpose::Merge, 95 * MIB);
+    let claim = store.room.claim(Priority::Routine, 95 * MIB);
     compactor.step().unwrap();
     assert_eq!((store.spare_bytes(), compactor.merges.len()), (0, 0));
     drop(claim);

@@ -197,6 +197,9 @@ impl Plan {
 
     /// The pod that a shard was moving to when another of its pods lost a disk. The replica on the new disk is then the
     /// newest, so [`Holding::newest`] no longer names the destination.
+    ///
+    /// If the lost disk was the destination's own, the plan looks the same, and this may name the destination of a finished
+    /// move. The shard then keeps its source instead of a member that is down, which costs one more move and no data.
     fn destination_before_loss(&self, shard: Shard, holding: &Holding) -> Option<PodId> {
         let intact = holding.held.iter().filter(|(pod, _)| !self.degraded.contains(&(**pod, shard)));
         let (&pod, &replica) = intact.max_by_key(|(_, replica)| **replica)?;

@@ -246,6 +246,27 @@ fn a_refill_does_not_wait_for_the_destination_of_an_earlier_move() {
 }
 
 #[test]
+fn a_refilled_destination_keeps_its_shard_while_an_earlier_destination_is_down() {
+    let shard = Shard::new(Module::Payment, 0);
+    let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+    let mut plan = Plan::default();
+    plan.begin(&pods(0..5), [(shard, Holding::first(pods(0..3)))].into());
+    plan.place(&mut view, shard, pods([3, 1, 2]));
+    let members = plan.shards()[&shard].members();
+    plan.placed(&mut view, shard, &members);
+    plan.left(&mut view, shard, Member { pod: PodId(0), disk: 0 }, 1);
+    plan.place(&mut view, shard, pods([3, 4, 2]));
+    plan.lost(&mut view, PodId(4));
+    assert_eq!(plan.stuck_move(|_| true), None);
+
+    let is_up = |pod| pod != PodId(3);
+    let (_, wanted) = plan.stuck_move(is_up).expect("p3 is taken for the destination");
+    assert_eq!(wanted, pods([1, 4, 2]), "p1 and p2 have the data, and are a majority");
+    plan.place(&mut view, shard, wanted);
+    assert_eq!(plan.stuck_move(is_up), None, "the move is redirected only once");
+}
+
+#[test]
 fn a_pod_that_dies_while_it_leaves_holds_up_nothing() {
     let (mut plan, mut view) = payment_on(4, 4);
     plan.scale(&mut view, 3).expect("enough for three copies");

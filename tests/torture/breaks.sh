@@ -13,7 +13,7 @@ port=${KASSA_HTTP_PORT:-18600}
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
 
-row='^| `\([a-z-]*\)` |.*| \([0-9]*\) | \([a-z,-]*\) |$'
+row='^| `\([a-z0-9-]*\)` |.*| \([0-9]*\) | \([a-z,-]*\) |$'
 sed -n "s/$row/\1 \2 \3/p" "$readme" >"$logs/table"
 [ $# -eq 0 ] || for name in "$@"; do
   grep -q "^$name " "$logs/table" || echo "$name ${SEED:-1} all" >>"$logs/table"

@@ -15,9 +15,9 @@ trap 'rm -rf "$logs"' EXIT
 export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 PROPTEST_MAX_SHRINK_ITERS=0 RUST_BACKTRACE=0
 
 # shellcheck disable=SC2016 # The backticks are Markdown's.
-row='^| `\([a-z-]*\)` |.*| \([a-z_]*\( [0-9]*\)\{0,1\}\) |$'
+row='^| `\([a-z0-9-]*\)` |.*| \([a-z_]*\( [0-9]*\)\{0,1\}\) |$'
 sed -n "s/$row/\1 \2/p" "$readme" >"$logs/table"
-grep -rhoE 'breaks::is\("[a-z-]+"\)' src {protocols,storage}/src core pod/*/src tools/*/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
+grep -rhoE 'breaks::is\("[^"]+"\)' src {protocols,storage}/src core pod/*/src tools/*/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
 if ! diff <(cut -d' ' -f1 "$logs/table" | sort -u) "$logs/placed"; then
   echo "the table in $readme (<) is not what the code has (>)"
   exit 1

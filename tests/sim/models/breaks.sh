@@ -11,7 +11,7 @@ trap 'rm -rf "$logs"' EXIT
 export RUST_BACKTRACE=0
 
 # shellcheck disable=SC2016 # The backticks are Markdown's.
-sed -n 's/^| `\([a-z-]*\)` | \([a-z]*\) | \([^|]*[^ |]\) *|.*$/\1;\2;\3/p' tests/sim/models/README.md >"$logs/table"
+sed -n 's/^| `\([a-z0-9-]*\)` | \([a-z]*\) | \([^|]*[^ |]\) *|.*$/\1;\2;\3/p' tests/sim/models/README.md >"$logs/table"
 [ -s "$logs/table" ] || { echo 'no table'; exit 1; }
 cargo test --profile "${SIM_PROFILE:-test}" --test models --no-run 2>&1 | tee "$logs/build"
 models=$(sed -n 's|.*Executable models/main.rs (\(.*\))|\1|p' "$logs/build")

@@ -77,7 +77,8 @@ fn a_rolling_restart_loses_no_request() {
         for pod in 0..plan.pods {
             let mut stopped = pods[usize::from(pod)].take().unwrap();
             let other = (pod + 1) % plan.pods;
-            assert!(leads(&plan, pod, other) > 0);
+            // A pod that has started last gets its shards only after it is ready.
+            eventually("it leads shards", || leads(&plan, pod, other) > 0);
             kill(stopped.pid(), Signal::TERM);
             eventually("it is not ready any more", || {
                 let (status, body) = ask(plan.http(pod), "GET", "/readyz").expect("it serves on");

@@ -136,7 +136,7 @@ fn an_event_blocks_its_part_and_is_repeated_until_it_gets_a_2xx() {
 
     let slow = setup.receiver(&[Reply::Never]);
     let webhooks = setup.start(&["receiver.timeout_ms = 100"]);
-    eventually("the event is repeated", || slow.attempts().len() >= 2);
+    eventually("the event is repeated", || slow.attempt_count() >= 2);
     assert!(stop(webhooks).contains("no answer within 100ms"));
     assert!(slow.attempts().iter().all(|attempt| attempt.event == feed[0]));
     drop(slow);
@@ -191,7 +191,7 @@ fn nothing_is_lost_or_reordered_when_the_command_is_killed_and_the_receiver_goes
 
     let receiver = setup.receiver(&[[ACCEPT; 17].as_slice(), &[Reply::Never]].concat());
     let mut webhooks = setup.start(&["feed.page_size = 3"]);
-    eventually("a request hangs", || receiver.attempts().len() > 17);
+    eventually("a request hangs", || receiver.attempt_count() > 17);
     webhooks.kill();
     let mut accepted = receiver.accepted();
     drop(receiver);
@@ -312,7 +312,7 @@ fn the_lag_grows_without_a_feed_and_the_cursor_of_another_cluster_stops_the_comm
         code == Some(3) && log.contains("410 Gone") && log.contains("set `feed.from` to a time"),
         "{log}"
     );
-    assert_eq!(receiver.attempts().len(), 1);
+    assert_eq!(receiver.attempt_count(), 1);
 
     fs::write(setup.dir.path().join("state/cursors.json"), r#"[{"from":"start"}]"#).unwrap();
     let (code, said) = told(&mut setup.command(&[]));

@@ -84,10 +84,13 @@ pub fn webhooks_go_on(cluster: &Cluster) {
     let mut command = kassa();
     command.args(["webhooks", "--config"]).arg(file).env("RECEIVER_URL", format!("http://127.0.0.1:{port}"));
     let mut webhooks = Process::start(command, 0);
-    eventually("the missing events are delivered", || {
-        assert_eq!(webhooks.status(), None, "`kassa webhooks` ended");
-        receiver.attempts().len() >= missing
-    });
+    // Each event has a wait of its own, since a slow machine needs longer than one wait for them all.
+    for event in 1..=missing {
+        eventually(&format!("missing event {event} of {missing} is delivered"), || {
+            assert_eq!(webhooks.status(), None, "`kassa webhooks` ended");
+            receiver.attempt_count() >= event
+        });
+    }
     eventually_some("the receiver has each event once", || {
         has_each_event_once(cluster, delivered.lines().chain(receiver.accepted().iter().map(id)))
     });

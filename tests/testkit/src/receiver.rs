@@ -76,6 +76,10 @@ impl Receiver {
         self.attempts.lock().unwrap().clone()
     }
 
+    pub fn attempt_count(&self) -> usize {
+        self.attempts.lock().unwrap().len()
+    }
+
     pub fn accepted(&self) -> Vec<Value> {
         let accepted = self.attempts().into_iter().filter(|it| [ACCEPT, Reply::Endless].contains(&it.reply));
         accepted.map(|attempt| attempt.event).collect()

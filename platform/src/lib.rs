@@ -57,6 +57,21 @@ pub fn set_tcp_user_timeout(socket: impl AsFd, timeout: Duration) -> io::Result<
     }
 }
 
+/// Makes the kernel refuse new connections to `listener`. Those in its backlog, and those whose handshake has begun, can still be
+/// accepted. Does nothing on macOS.
+///
+/// # Errors
+/// Before Linux 5.7, unless the process has `CAP_NET_RAW`.
+pub fn refuse_new_connections(listener: impl AsFd) -> io::Result<()> {
+    // Linux has no call for this. But a socket that is bound to an interface is invisible to packets from all others, and Linux
+    // does not check that the interface exists.
+    let no_interface = std::num::NonZero::new(i32::MAX.cast_unsigned());
+    cfg_select! {
+        target_os = "linux" => socket2::SockRef::from(&listener).bind_device_by_index_v4(no_interface),
+        _ => skip((listener, no_interface)),
+    }
+}
+
 /// Asks the kernel for `signal` when the thread that started this process ends. The request survives `exec`.
 ///
 /// # Errors

@@ -1,5 +1,7 @@
 //! Accepts and serves HTTP connections, evicts idle ones, and drains them when the pod stops.
 
+mod listener;
+
 use super::wire::Wire;
 use super::{BODY_READ_AWAY_BYTES_MAX, HEADERS_MAX, Limits, malformed};
 use axum::body::Body;
@@ -136,8 +138,8 @@ pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits,
             }
         }
     }
-    // Closing the listener would reset the connections in its backlog, so serve those too.
-    for stream in accept_backlog(listener) {
+    let room = limits.connections_max.saturating_sub(open.len()) + CONNECTIONS_SPARE;
+    for stream in listener::close(listener, room).await {
         open.spawn(connection(stream, service.clone(), false, stopped.clone(), opened, Activity::new(0)));
     }
     stop.send_replace(true);
@@ -150,19 +152,6 @@ pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits,
         tracing::warn!(connections = open.len(), "ending connections that did not drain in time");
         open.shutdown().await;
     }
-}
-
-/// Accepts the connections in the kernel's backlog, and closes the listener.
-fn accept_backlog(listener: TcpListener) -> Vec<TcpStream> {
-    // Accept through the standard library's listener, because tokio may not have noticed the waiting connections yet. If the
-    // conversion fails, those connections are dropped.
-    let Ok(listener) = listener.into_std() else { return Vec::new() };
-    let accepted = std::iter::from_fn(|| listener.accept().ok());
-    let streams = accepted.take(CONNECTIONS_SPARE).filter_map(|(stream, _)| {
-        stream.set_nonblocking(true).ok()?;
-        TcpStream::from_std(stream).ok()
-    });
-    streams.collect()
 }
 
 fn log_failure(ended: Result<(), tokio::task::JoinError>) {

@@ -41,7 +41,6 @@ pub(crate) enum Cost {
 pub struct Shop {
     pub(super) handle: Handle,
     pub gate: Gate,
-    /// The released name of [`Self::trace_sampler`].
     trace_sampler: TraceSampler,
     limit: ConcurrencyLimit,
     /// A separate, small concurrency limit for reads of the ledger, so that sales never queue behind such reads.

@@ -458,16 +458,21 @@ async fn a_pod_that_is_to_stop_serves_on_and_keeps_no_connection() {
 }
 
 #[tokio::test]
-async fn a_request_from_before_the_stop_is_answered() {
+async fn requests_from_before_the_stop_are_answered() {
     let pod = pod(Limits::default()).await;
-    // The connection must still be in the kernel's backlog when the server is told to stop. The server runs on this thread, so
-    // blocking calls give it no chance to accept the connection earlier.
-    let mut early = std::net::TcpStream::connect(pod.address).unwrap();
-    std::io::Write::write_all(&mut early, b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+    // The connections must still be in the kernel's backlog when the server is told to stop. The server runs on this thread, so
+    // blocking calls give it no chance to accept them earlier.
+    let send = |_| {
+        let mut early = std::net::TcpStream::connect(pod.address).unwrap();
+        std::io::Write::write_all(&mut early, b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+        early.set_nonblocking(true).unwrap();
+        Client { stream: TcpStream::from_std(early).unwrap(), read: Vec::new() }
+    };
+    let clients: Vec<Client> = (0..CONNECTIONS_SPARE + 10).map(send).collect();
     pod.stop.send(()).unwrap();
-    early.set_nonblocking(true).unwrap();
-    let mut early = Client { stream: TcpStream::from_std(early).unwrap(), read: Vec::new() };
-    assert_eq!(early.reply().await.status, 200);
+    for mut client in clients {
+        assert_eq!(client.reply().await.status, 200);
+    }
 }
 
 #[tokio::test]

@@ -6,7 +6,8 @@
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 
-/// How long the handshakes that have begun get to finish. That takes one round trip, and load balancers are near their pods.
+/// How long the handshakes that have begun get to finish. That takes one round trip, so a client that is farther away may still
+/// be reset. A longer wait would delay every stop, and the requests that are already in the backlog.
 const HANDSHAKE_WAIT: Duration = Duration::from_millis(25);
 
 /// Closes `listener`, and returns up to `most` of the connections that were established before.

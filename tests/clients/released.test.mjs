@@ -5,7 +5,7 @@ import { cpSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { makeFolder } from "./project.mjs";
 
-const LAST_RELEASE = "b94f699a";
+const LAST_RELEASE = "887cdcaa";
 const ROOT = `${import.meta.dirname}/../..`;
 
 test("the examples in the last release's READMEs", (t) => {

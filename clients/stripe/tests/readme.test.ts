@@ -15,7 +15,7 @@ import { kassa, scratch, stripe, variablesWith } from "./setup.js";
 const SHOP = `${scratch}/shop`;
 const TSC = resolve("node_modules/.bin/tsc");
 const STRICT = "--noEmit --strict --noUnusedLocals --skipLibCheck --module nodenext --types node".split(" ");
-const LAST_RELEASE = "b94f699a";
+const LAST_RELEASE = "887cdcaa";
 const KASSA_STRIPE_CLUSTER = "shop";
 
 // What happens between two blocks.

@@ -16,7 +16,7 @@ overlay=$(cd "$1" && pwd)
 shift
 
 IS_KASSA='and (eq .kind "StatefulSet") (eq .metadata.name "kassa")'
-# Without `rollingUpdate`, the partition is printed as "-".
+# If `rollingUpdate` is missing or empty, the partition is printed as "-".
 STRATEGY='{{.spec.updateStrategy.type}} {{with .spec.updateStrategy.rollingUpdate}}{{or .partition 0}}{{else}}-{{end}}'
 PODS=app.kubernetes.io/name=kassa
 
@@ -47,7 +47,7 @@ set_partition() { kube patch statefulset kassa --patch "$(partition_patch "$1")"
 
 is_dry_run() { [[ " $* " == *' --dry-run'* && " $* " != *' --dry-run=none '* ]]; }
 
-# Whether the operator decides when each pod is updated: with `OnDelete`, or with `rollingUpdate` in the overlay.
+# Whether the operator decides when each pod is updated: with `OnDelete`, or with values under `rollingUpdate` in the overlay.
 is_updated_by_hand() {
   local wanted type own_partition
   wanted=$("${kubectl[@]}" create --dry-run=client --validate=false --kustomize "$overlay" \
@@ -109,7 +109,7 @@ if [ -z "$replicas" ] || is_dry_run "$@" || is_updated_by_hand; then
 elif [ "$replicas" = 0 ] || [ "$ready_pods" = 0 ]; then
   # A pod cannot become ready alone, so a trial would hold up a fix for good.
   apply "$@"
-  # Without any partition, as after a first installation, a deleted pod may come back with its old revision.
+  # An unfinished trial may have left its partition.
   set_partition 0
   [ "$replicas" = 0 ] || cat <<END
 No pod is ready, so the update is not tried on one pod first. Kubernetes before 1.37 may update only one pod, and wait for it.

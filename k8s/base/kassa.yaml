@@ -33,8 +33,9 @@ spec:
   # The first pod is ready only once it reaches others, so they start together. Updates still go one pod at a time.
   podManagementPolicy: Parallel
   # The default, but stated: an apply that dropped the strategy would also drop the partition of k8s/apply.sh. An apply also brings
-  # it back after the steps for a lost zone.
-  updateStrategy: {type: RollingUpdate}
+  # it back after the steps for a lost zone. Only with the empty `rollingUpdate` does Kubernetes fill in the partition 0, without
+  # which a deleted pod may come back with its old image. State no partition here: k8s/apply.sh would skip its trial.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {}}
   minReadySeconds: 5
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:

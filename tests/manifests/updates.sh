@@ -76,7 +76,13 @@ start_control_plane
 
 set_overlay mistyped
 apply_impatiently 0
-expect 'mistyped mistyped mistyped' null
+expect 'mistyped mistyped mistyped' 0
+# As a tool would apply it, without the script.
+set_overlay corrected
+kubectl apply --kustomize "$overlay" >/dev/null
+expect 'mistyped mistyped corrected' 0
+kubectl delete pod kassa-0 >/dev/null
+expect 'corrected mistyped corrected' 0
 set_overlay first
 apply_impatiently 0
 follow_advice
@@ -165,6 +171,10 @@ echo 'the trial can be skipped'
 
 set_overlay manual 'updateStrategy: {rollingUpdate: {partition: 3}}'
 apply_impatiently 0
+expect 'untried untried untried' 3
+set_overlay manual 'updateStrategy: {type: OnDelete}'
+apply_impatiently 1
+[ "$(said 'rollingUpdate.*only allowed')" = 1 ] || fail "$(cat "$work/said")"
 expect 'untried untried untried' 3
 set_overlay manual 'updateStrategy: {type: OnDelete, rollingUpdate: null}'
 apply_impatiently 0

@@ -73,8 +73,9 @@ fn who_knows_better_refuses_an_old_disk() {
     newest.wait_ready();
     away.wait_ready();
     assert_credit(plan.http(1), "101");
-    let status = good(plan.operator(0), "GET", "/status");
-    assert!(status.contains("is older than what the pod has acknowledged"), "{status}");
+    // Pod 1 learns from pod 0 how far the disk had got. The old disk ends at the first refusal, which may come from either.
+    let statuses = [0, 1].map(|pod| good(plan.operator(pod), "GET", "/status")).join("\n");
+    assert!(statuses.contains("is older than what the pod has acknowledged"), "{statuses}");
     // It remembers that by itself.
     stop_all(vec![newest, away]);
     assert_refused(plan.start(OLD), "`kassa replace --pod 2`");

@@ -85,12 +85,9 @@ fn commands_of_level_5_write_the_released_records() {
     assert_unchanged("tracking.txt", &purchases::corrections::lines_of_level_5());
 }
 
-/// No release has level 6 yet, so its lines are pinned beside this file.
 #[test]
-fn commands_of_level_6_write_the_pinned_records() {
-    let today = purchases::rates::lines();
-    record("rates.txt", &today);
-    expect_file![project("tests/repository/formats/rates.txt")].assert_eq(&(today.join("\n") + "\n"));
+fn commands_of_level_6_write_the_released_records() {
+    assert_unchanged("rates.txt", &purchases::rates::lines());
 }
 
 /// A new field without a default fails here: a pod of the release does not send it.

@@ -33,7 +33,7 @@ pub struct Formats {
     tables: fn(Module) -> &'static [u8],
 }
 
-static RELEASED: LazyLock<[Formats; 5]> = LazyLock::new(|| {
+static RELEASED: LazyLock<[Formats; 6]> = LazyLock::new(|| {
     [
         Formats {
             level: 1,
@@ -68,17 +68,22 @@ static RELEASED: LazyLock<[Formats; 5]> = LazyLock::new(|| {
         Formats {
             level: 4,
             variants: Variants::of_schema(include_str!("../../released/72d63d33/formats/schema.txt")),
-            tables: tables_of_levels_4_and_5,
+            tables: tables_of_levels_4_to_6,
         },
         Formats {
             level: 5,
             variants: Variants::of_schema(include_str!("../../released/8176fcc0/formats/schema.txt")),
-            tables: tables_of_levels_4_and_5,
+            tables: tables_of_levels_4_to_6,
+        },
+        Formats {
+            level: 6,
+            variants: Variants::of_schema(include_str!("../../released/887cdcaa/formats/schema.txt")),
+            tables: tables_of_levels_4_to_6,
         },
     ]
 });
 
-const fn tables_of_levels_4_and_5(module: Module) -> &'static [u8] {
+const fn tables_of_levels_4_to_6(module: Module) -> &'static [u8] {
     match module {
         Module::Cluster => b"!bdghklnstz",
         Module::Payment => b"!abdefhjklmnopqstuvwxyz",

@@ -1,4 +1,4 @@
-# One static binary and nothing else. `docker build -t kassa:0.12.0 .`
+# One static binary and nothing else. `docker build -t kassa:0.13.0 .`
 ARG BUILD_IMAGE=rust:1.100-slim-trixie
 ARG RUN_IMAGE=scratch
 

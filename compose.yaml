@@ -2,7 +2,7 @@
 name: kassa
 
 x-kassa: &kassa
-  image: kassa:0.12.0
+  image: kassa:0.13.0
   # The service `certs` builds it. No registry has it.
   pull_policy: never
   read_only: true

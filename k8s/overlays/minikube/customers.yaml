@@ -8,7 +8,7 @@ spec:
   securityContext: {runAsNonRoot: true, runAsUser: 10001, seccompProfile: {type: RuntimeDefault}}
   containers:
     - name: customers
-      image: kassa:0.12.0
+      image: kassa:0.13.0
       imagePullPolicy: IfNotPresent
       args: [bench, --url, "http://nginx", --orders, purchases, --rate, "200", --seconds, "1800"]
       # The README's tour comes first, and its item makes the cluster look like a real shop.

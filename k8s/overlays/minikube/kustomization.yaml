@@ -7,7 +7,7 @@ resources:
   - ../../base
   - certs.yaml
 images:
-  - {name: kassa, newTag: 0.12.0}
+  - {name: kassa, newTag: 0.13.0}
 configMapGenerator:
   # Printed by `kassa nginx-config --for minikube`. It prefers the pod on which leaders gather.
   - {name: nginx, behavior: merge, files: [nginx.conf]}

@@ -23,7 +23,7 @@ images:
   # Where your registry has the image.
   - name: kassa
     newName: registry.example.com/kassa
-    newTag: 0.12.0
+    newTag: 0.13.0
 patches:
   - path: kassa.yaml
   # The namespace is created separately, so that `kubectl delete -k` spares it, with its claims and Secrets.

@@ -4,10 +4,10 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 step() {
-  local began=$SECONDS
+  local TIMEFORMAT='== took %0R s, with %0U s + %0S s of processor time'
   printf '\n== %s\n' "$*"
-  "$@"
-  printf '== took %s s\n' $((SECONDS - began))
+  # In a subshell, or the processor time would include any work of `beside` that ends meanwhile.
+  (time "$@")
 }
 
 # Nothing is built twice here, so what a second build would need is not worth its time.
@@ -53,13 +53,30 @@ if ! node --eval 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>
 fi
 
 # Many tests mostly wait for processes. So other checks run beside them, on the processor time that they leave.
+declare -A running_beside
+
+# beside FUNCTION: runs the function in a process group of its own, and writes its output to target/FUNCTION.log.
 beside() {
-  "$1" >target/beside.log 2>&1 &
-  running_beside=$!
+  printf '\n== %s begins, and writes to target/%s.log\n' "$1" "$1"
+  set -m
+  "$1" </dev/null >"target/$1.log" 2>&1 &
+  running_beside[$1]=$!
+  set +m
 }
+
+# wait_beside FUNCTION: shows the function's output when it has ended, and fails if it has failed.
 wait_beside() {
-  local status=0
-  wait "$running_beside" || status=$?
-  cat target/beside.log
+  local status=0 began=$SECONDS
+  wait "${running_beside[$1]}" || status=$?
+  unset "running_beside[$1]"
+  cat "target/$1.log"
+  printf '== %s ended with status %s, and was waited for %s s\n' "$1" "$status" $((SECONDS - began))
   return "$status"
 }
+
+# After a failure or Ctrl-C, nothing may keep ports or cores from the next run.
+stop_beside() {
+  local group
+  for group in "${running_beside[@]}"; do kill -- "-$group" 2>/dev/null || true; done
+}
+trap stop_beside EXIT

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Lints, type-checks and tests both clients, and compares their generated files with the binary's OpenAPI document.
-#   check.sh KASSA               with LONG=1, each client makes 2,000 purchases among faults, and not 100
+#   check.sh KASSA               with LONG=1, each client makes 2,000 purchases among faults, and not 100,
+#                                and Python's tests also run with the newest dependencies
 #   check.sh --generate KASSA    only writes the generated files
 set -euo pipefail
 
@@ -41,8 +42,10 @@ mypy --strict --python-version 3.10 clients/generator clients/python/src benches
 pip install --quiet --no-build-isolation --no-deps --force-reinstall clients/python
 pytest --quiet -p no:cacheprovider tests/clients/test_python*.py
 # Once more with the newest httpx and other dependencies that the package allows, which is what a new user gets.
-rm -rf "$venv/newest"
-pip install --quiet --no-build-isolation --target "$venv/newest" clients/python
-PYTHONPATH=$venv/newest python3 -c 'import httpx; print("with httpx", httpx.__version__)'
-PYTHONPATH=$venv/newest pytest --quiet -p no:cacheprovider tests/clients/test_python*.py
+if [ -n "${LONG:-}" ]; then
+  rm -rf "$venv/newest"
+  pip install --quiet --no-build-isolation --target "$venv/newest" clients/python
+  PYTHONPATH=$venv/newest python3 -c 'import httpx; print("with httpx", httpx.__version__)'
+  PYTHONPATH=$venv/newest pytest --quiet -p no:cacheprovider tests/clients/test_python*.py
+fi
 node --test --test-concurrency=1 --test-reporter=spec tests/clients/*.test.mjs

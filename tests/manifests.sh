@@ -10,7 +10,7 @@ releases=(1.30 1.37)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 python3 -m venv "$work/python"
-"$work/python/bin/pip" install --quiet --disable-pip-version-check kubernetes-validate==1.37.0
+"$work/python/bin/pip" install --quiet --disable-pip-version-check --no-compile kubernetes-validate==1.37.0
 
 # With what only some clusters can take.
 mkdir "$work/monitored"

@@ -8,14 +8,18 @@ use kassa_client::place::DATA_DEFAULT;
 use kassa_contract::text::escape_lines;
 use kassa_maintenance::data::layout;
 use kassa_terminal::{fail, print, shell};
+use std::collections::BTreeSet;
 
 /// The default number of pods for Docker Compose.
 const CONTAINERS: u16 = 6;
+/// A far pod is up to 300 ms away, and a connection takes one round trip.
+const CONNECT_TO_FAR_POD_WITHIN_MS: u64 = 500;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
   kassa nginx-config --for kubernetes > k8s/base/nginx.conf
+  kassa nginx-config --for compose --pods 3 --far 1,2
 
 This configuration makes nginx repeat a request at another pod when one dies or stops. Without that, clients see errors.
 In containers, nginx listens on port 8080 and finds pod N as kassa-N:8000. On Kubernetes, that holds for the first three pods,
@@ -29,12 +33,16 @@ pub struct NginxConfigArgs {
     /// that are ready]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(layout::PODS_MAX)))]
     pods: Option<u16>,
+    /// The numbers of the pods in other regions, with `--for compose`. nginx asks them when the near pods fail. Without this flag,
+    /// it reaches no pod that is over 100 ms away
+    #[arg(long, value_delimiter = ',', value_name = "POD,…")]
+    far: Vec<usize>,
     /// How many worker processes nginx runs [default: one for every four cores for `kassa up`, else 1]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
     workers: Option<u8>,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Place {
     /// Beside `kassa up` with its default ports
     Up,
@@ -49,8 +57,14 @@ enum Place {
 /// Prints the configuration.
 ///
 /// # Errors
-/// If the current directory no longer exists, or its path cannot be printed.
+/// If `--far` does not fit the other flags, if the current directory no longer exists, or if its path cannot be printed.
 pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
+    if !args.far.is_empty() && args.place != Place::Compose {
+        return Err(fail::usage(
+            "--far needs `--for compose`, which is also for an nginx on a machine of its own",
+        )
+        .into());
+    }
     let on_kubernetes = match args.pods {
         Some(pods) => Front::in_container(pods),
         None => Front { looks_up: true, ..Front::in_container(CONTAINER_PODS_MIN.try_into()?) },
@@ -70,7 +84,7 @@ pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
                 .collect();
             up::proxy::front(&data, up::HTTP_PORT_DEFAULT - up::NGINX_BELOW, &ports, true)
         }
-        Place::Compose => Front::in_container(args.pods.unwrap_or(CONTAINERS)),
+        Place::Compose => for_compose(args.pods.unwrap_or(CONTAINERS), args.far.iter().copied().collect())?,
         Place::Kubernetes => on_kubernetes,
         Place::Minikube => Front {
             ordered: true,
@@ -85,4 +99,23 @@ pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
     print::line("# Printed by `kassa nginx-config`: change it there.");
     print::line(front.render().trim_end());
     Ok(())
+}
+
+fn for_compose(pods: u16, far_pods: BTreeSet<usize>) -> anyhow::Result<Front> {
+    let front = Front::in_container(pods);
+    let Some(&highest) = far_pods.last() else { return Ok(front) };
+    if highest >= front.pods.len() {
+        return Err(fail::usage(format!(
+            "--far names pod {highest}, but the last pod that nginx knows is pod {}\npods are numbered from 0: correct --far, or raise --pods",
+            pods - 1
+        ))
+        .into());
+    }
+    if far_pods.len() == front.pods.len() {
+        return Err(fail::usage(
+            "--far names every pod, but nginx needs a near one\nleave the nearest pod out of --far",
+        )
+        .into());
+    }
+    Ok(Front { far_pods, connect_within_ms: CONNECT_TO_FAR_POD_WITHIN_MS, ..front })
 }

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Each of three regions has one pod. The nginx of one region must sell while its own pod is dead, and while that pod restarts.
-It must prefer its own pod before and afterwards. Prints what purchases and the failover cost. Skips without root.
+"""Each of three regions has one pod. The nginx of one region must sell while its own pod is dead, restarts, hangs or is
+cut off. It must prefer its own pod before and afterwards. Prints what purchases and the failover cost. Skips without root.
 
     [ROUND_TRIPS_MS='40 150 300'] tests/faults/far_pods.py [KASSA [PORT]]
 """
 
 import os
 import re
+import signal
 import statistics
 import sys
 import time
@@ -19,12 +20,12 @@ ITEMS = 48
 OWN_POD, FAR_PODS = 0, (1, 2)
 
 
-def buy_each_item(shop, name, clients):
+def buy_each_item(shop, name, clients, port=FRONT):
     """Returns the seconds of each purchase, and how many answers were failures."""
 
     def buy(item):
         began = time.monotonic()
-        failures = shop.buy(f"{name}-{item}", item)
+        failures = shop.buy(f"{name}-{item}", item, port=port)
         return time.monotonic() - began, failures
 
     with ThreadPoolExecutor(clients) as pool:
@@ -48,6 +49,27 @@ def own_pod_takes_all(shop, name):
     return far_requests(shop) == before
 
 
+def wait_for_own_pod(shop, name):
+    shop.wait_until_ready()
+    wait_until("nginx prefers its own pod", lambda: own_pod_takes_all(shop, name))
+
+
+def sell_without_own_pod(shop, name):
+    """Once the far pods sell, no purchase through nginx may fail. Returns the median and the longest seconds of a purchase."""
+    for pod in FAR_PODS:
+        wait_until(
+            "the far pods lead all shards",
+            lambda pod=pod: {shard["leader"] for shard in shop.shards(pod).values()} <= set(FAR_PODS),
+        )
+        buy_each_item(shop, f"{name}-at-{pod}", clients=ITEMS, port=pod)
+    # nginx picks pods in turn for a single client, and by their load for several.
+    for order in range(6):
+        assert shop.buy(f"{name}-alone-{order}", order) == 0, f"{name}: a single client's purchase has failed"
+    seconds, failures = buy_each_item(shop, name, clients=8)
+    assert failures == 0, f"{name}: {failures} purchases have failed, although the far pods sell"
+    return statistics.median(seconds), max(seconds)
+
+
 def check(kassa, port, round_trip_ms):
     def round_trip_s(*places):
         return 0 if set(places) == {NGINX, OWN_POD} else round_trip_ms / 1000
@@ -58,7 +80,7 @@ def check(kassa, port, round_trip_ms):
         shop.wait_until_ready()
         shop.start_nginx(FAR_PODS)
         shop.stock(ITEMS)
-        wait_until("nginx prefers its own pod", lambda: own_pod_takes_all(shop, "first"))
+        wait_for_own_pod(shop, "first")
         near_s = median_purchase_s(shop, "near")
 
         led = [shard["leader"] for shard in shop.shards(OWN_POD).values()].count(OWN_POD)
@@ -81,12 +103,23 @@ def check(kassa, port, round_trip_ms):
 
         shop.start_pod(OWN_POD)
         buy_each_item(shop, "restart", clients=8)
-        shop.wait_until_ready()
-        wait_until("nginx prefers its own pod again", lambda: own_pod_takes_all(shop, "last"))
+        wait_for_own_pod(shop, "restarted")
+
+        shop.processes[OWN_POD].send_signal(signal.SIGSTOP)
+        hung_s = sell_without_own_pod(shop, "hung")
+        shop.processes[OWN_POD].send_signal(signal.SIGCONT)
+        wait_for_own_pod(shop, "resumed")
+
+        shop.network.cut_routes = {route for pod in FAR_PODS for route in [(OWN_POD, pod), (pod, OWN_POD)]}
+        cut_off_s = sell_without_own_pod(shop, "cut-off")
+        shop.network.cut_routes = set()
+        wait_for_own_pod(shop, "rejoined")
     print(
         f"at {round_trip_ms} ms, a purchase takes {near_s:.2f} s, and {far_s:.2f} s through the far pods; "
         f"all shards sell {max(failover_s):.2f} s after the kill of a pod that led {led}, "
-        f"and {ITEMS} clients have seen {failures} failures"
+        f"and {ITEMS} clients have seen {failures} failures; "
+        f"a purchase takes {hung_s[0]:.2f} s and at most {hung_s[1]:.2f} s while the own pod hangs, "
+        f"and {cut_off_s[0]:.2f} s and at most {cut_off_s[1]:.2f} s while it is cut off"
     )
 
 

@@ -72,6 +72,12 @@ class Conditions:
             outage_s=rng.randint(6, 12),
         )
 
+    def far_from_nginx(self):
+        """The pods for `--far`. Unless nginx prefers its own pod, those are only the pods that can be over 100 ms away."""
+        others = set(PODS) - {self.nginx_beside}
+        are_all_far = self.nginx_beside == self.far_pod or self.near_ms == self.far_ms
+        return others if are_all_far or self.nginx_prefers_its_pod else {self.far_pod}
+
     def round_trips(self, rng):
         shares = [rng.random() for _ in range(1000)]
 
@@ -171,7 +177,7 @@ def drill(kassa, port, seed):
             shop.start_pod(pod, blocked_log if pod == drawn.blocked_log else None)
         shop.wait_until_ready()
         shop.network.lookup_s = drawn.lookup_s
-        shop.start_nginx(set(PODS) - {drawn.nginx_beside} if drawn.nginx_prefers_its_pod else ())
+        shop.start_nginx(drawn.far_from_nginx())
         shop.stock(ITEMS)
         clients = Clients(shop)
         try:

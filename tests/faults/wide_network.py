@@ -69,6 +69,8 @@ class Network:
         self.carried_bytes, self.dropped = Counter(), 0
         # The routes, as pairs of places, that share one thin link, and that link's bytes a second.
         self.thin_routes, self.thin_rate = set(), None
+        # The routes that lose every packet.
+        self.cut_routes = set()
         # How long the name server takes. With `None`, it fails.
         self.lookup_s = 0
         self.tun = os.open("/dev/net/tun", os.O_RDWR)
@@ -91,6 +93,8 @@ class Network:
             if packet[0] >> 4 != 4:
                 continue
             route = packet[17], packet[19]
+            if route in self.cut_routes:
+                continue
             if route in self.thin_routes:
                 if thin_free_at > leaves_at + QUEUE_S:
                     self.dropped += 1

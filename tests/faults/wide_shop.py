@@ -70,10 +70,8 @@ class Shop:
             self.processes[pod] = subprocess.Popen([*command, *(f"--set={it}" for it in settings)], stderr=log or file)
 
     def start_nginx(self, far_pods):
-        """With the manual's configuration, which prefers the other pods to `far_pods`."""
-        conf = self.run("nginx-config", "--for=compose", f"--pods={len(PODS)}")
-        for pod in far_pods:
-            conf = re.sub(f".*kassa-{pod}:8000 max_fails=1.*\n", "", conf)
+        far = ",".join(map(str, far_pods))
+        conf = self.run("nginx-config", "--for=compose", f"--pods={len(PODS)}", f"--far={far}")
         for pod in PODS:
             conf = conf.replace(f"kassa-{pod}:8000", f"{address(NGINX, pod)}:{self.port + pod}")
         conf = conf.replace("0.0.0.0:8080", f"127.0.0.1:{self.port + FRONT}").replace('"/tmp/', f'"{self.folder}/')
@@ -107,10 +105,10 @@ class Shop:
             except (OSError, http.client.HTTPException) as error:
                 return 504, str(error)
 
-    def repeat(self, method, path, body):
-        """Asks nginx until the request succeeds, and returns the number of failures."""
+    def repeat(self, method, path, body, port=FRONT):
+        """Asks until the request succeeds, and returns the number of failures."""
         deadline, failures = time.monotonic() + PATIENCE_S, 0
-        while (answer := self.ask(FRONT, method, path, body))[0] != 200:
+        while (answer := self.ask(port, method, path, body))[0] != 200:
             assert answer[0] in ASK_AGAIN and time.monotonic() < deadline, f"{path}: {answer}"
             failures += 1
             time.sleep(0.5)
@@ -121,9 +119,9 @@ class Shop:
         rows = [{"sku": f"item-{item}", "price": "1", "adjustment": adjustment} for item in range(items)]
         self.repeat("POST", "/v1/items", {"rows": rows})
 
-    def buy(self, order, item, note=""):
+    def buy(self, order, item, note="", port=FRONT):
         body = {"payment": "external", "lines": [{"sku": f"item-{item}", "quantity": 1}], "metadata": {"note": note}}
-        return self.repeat("PUT", f"/v1/customers/customer-{order}/orders/{order}", body)
+        return self.repeat("PUT", f"/v1/customers/customer-{order}/orders/{order}", body, port)
 
     def is_ready(self, port):
         return self.ask(port, "GET", "/readyz")[0] == 200

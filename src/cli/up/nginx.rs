@@ -4,9 +4,6 @@
 //! That is safe because every request carries an idempotency key: the client's own, or nginx's `$request_id`, which stays the same
 //! over all attempts.
 //!
-//! A pod gets little time to accept a connection, so that a machine that is gone delays few requests. A pod in another region
-//! needs longer. So if all attempts have failed, and one of them for that reason, nginx tries all pods again with more time.
-//!
 //! If all attempts fail, nginx may say "nothing was done" only if no attempt can have had an effect. An attempt had none if it sent
 //! no bytes, or was answered 400, 429 or 503. After any other attempt, nginx answers 504 `outcome_unknown`. The variables
 //! `$upstream_status` and `$upstream_bytes_sent` list all attempts in order.
@@ -14,6 +11,7 @@
 use anyhow::Context;
 use kassa_api::problem::{Code, Problem};
 use kassa_storage::durable;
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -27,6 +25,8 @@ const CORES_A_WORKER: usize = 4;
 /// The weights of the first two pods if leaders are gathered. A pod gets up to 32 times as many open requests as the next one.
 /// With a lower factor, more requests must be forwarded to the leaders. With a higher one, a hung pod collects more requests.
 const WEIGHTS: [&str; 2] = ["weight=1024 ", "weight=32 "];
+/// The weight of a far pod among the backups. nginx asks those only after the near pods have failed, so the far ones go first.
+const FAR_WEIGHT: &str = "weight=1000 ";
 /// The configuration that picks the upstream `bulk` for the routes that take many rows.
 const BULK_UPSTREAM: &str = r#"    # Forwarding many rows costs much, so bulk requests go to the pod with the leaders until that pod fails.
     map $request $pods_or_bulk {
@@ -71,25 +71,27 @@ const AGAIN: &str = "error_page 502 = @first_pods; ";
 const FIRST_PODS: &str = "        # nginx gives a request up if the list of pods changes between two attempts. This list never changes.
         location @first_pods {
             proxy_pass http://first_pods;
-            proxy_read_timeout 2s;
+            proxy_read_timeout @read_within@;
             proxy_next_upstream error timeout http_502 http_503 http_504 non_idempotent;
             proxy_intercept_errors on;
-            recursive_error_pages on;
             error_page 429 = /.kassa/overloaded;
-            error_page 500 502 503 504 = @far_pods;
+            error_page 500 502 503 504 = /.kassa/unavailable;
         }
         location @first_pods_for_batch {
             proxy_pass http://first_pods;
-            proxy_read_timeout 15s;
+            proxy_read_timeout @batch_read_within@;
             proxy_next_upstream error timeout http_502 http_503 http_504 non_idempotent;
             proxy_intercept_errors on;
-            recursive_error_pages on;
             error_page 429 = /.kassa/overloaded;
-            error_page 500 502 503 504 = @far_pods_for_batch;
+            error_page 500 502 503 504 = /.kassa/unavailable;
         }
 ";
-/// Like [`AGAIN`], for the routes `batch_init`.
+/// Like [`AGAIN`], for the routes `batch_init`. Their location must repeat all error pages: with one of its own, it inherits none.
 const BATCH_AGAIN: &str = "error_page 502 = @first_pods_for_batch; ";
+const BATCH_PAGES: &str = "                error_page 413 = /.kassa/body;
+                error_page 429 = /.kassa/overloaded;
+                error_page 502 = @first_pods_for_batch; error_page 500 502 503 504 = /.kassa/unavailable;
+";
 
 /// The settings from which nginx's configuration is generated.
 #[derive(Clone, Debug)]
@@ -103,6 +105,8 @@ pub struct Front {
     pub listen: SocketAddr,
     /// `host:port` of each pod. nginx looks a name up once, when it starts.
     pub pods: Vec<String>,
+    /// The positions in `pods` of the pods in other regions. nginx asks them only after the near pods have failed.
+    pub far_pods: BTreeSet<usize>,
     /// Whether nginx also follows the ready pods of a StatefulSet, by DNS.
     pub looks_up: bool,
     /// Whether nginx prefers the pods in the order of the list, because the first healthy pod leads all shards.
@@ -128,6 +132,7 @@ impl Front {
             dir,
             listen,
             pods: pods.iter().map(SocketAddr::to_string).collect(),
+            far_pods: BTreeSet::new(),
             looks_up: false,
             ordered: false,
             absent_s: Some(1),
@@ -148,6 +153,7 @@ impl Front {
             is_in_container: true,
             listen: SocketAddr::from((Ipv4Addr::UNSPECIFIED, CONTAINER_PORT)),
             pods: (0..pods).map(|pod| format!("kassa-{pod}:{CONTAINER_POD_PORT}")).collect(),
+            far_pods: BTreeSet::new(),
             looks_up: false,
             ordered: false,
             // Kubernetes refuses a connection to a missing pod by ICMP, and Linux limits the rate of such messages. So a request
@@ -176,10 +182,9 @@ impl Front {
 
     #[must_use]
     pub fn render(&self) -> String {
-        // nginx tries each pod up to twice as a near pod, and twice as a far one. The location `@refused` may add one attempt, to
-        // fetch the body of a 400.
-        let further = if self.looks_up { LOOKED_UP_MAX + 2 + self.pods.len() } else { 0 };
-        let attempts = 4 * self.pods.len() + 1 + further;
+        // nginx tries each pod up to twice. The location `@refused` may add one attempt, to fetch the body of a 400.
+        let further = if self.looks_up { LOOKED_UP_MAX + 1 + self.pods.len() } else { 0 };
+        let attempts = 2 * self.pods.len() + 1 + further;
         let skip = |count: usize| format!("(?:[0-9-]+(?:, | : )){{{count}}}");
         let in_doubt = (0..attempts)
             .map(skip)
@@ -198,14 +203,19 @@ impl Front {
         } else {
             ("pods", String::new())
         };
+        // A pod measures a request's age from its arrival. So the way to a far pod is added to nginx's time-outs: otherwise nginx
+        // could ask another pod while the first may still serve the request, and a refusal might not stay true.
+        let (read_within, batch_read_within) =
+            if self.far_pods.is_empty() { ("2s", "15s") } else { ("2500ms", "15500ms") };
         let values = [
             ("@upstream@", upstream.to_owned()),
             ("@bulk_upstream@", bulk_upstream),
             ("@ready_pods@", if_looks_up(READY_PODS)),
             ("@first_upstream@", if_looks_up(&first_pods)),
-            ("@any_pod@", if_looks_up(ANY_POD)),
+            ("@recursive@", if_looks_up("            recursive_error_pages on;\n")),
             ("@again@", if_looks_up(AGAIN)),
             ("@batch_again@", if_looks_up(BATCH_AGAIN)),
+            ("@batch_pages@", if_looks_up(BATCH_PAGES)),
             ("@first_location@", if_looks_up(FIRST_PODS)),
             ("@user@", user.unwrap_or_default()),
             ("@open_files@", self.open_files_max.to_string()),
@@ -214,6 +224,8 @@ impl Front {
             ("@workers@", self.workers.to_string()),
             ("@pods@", self.pods_by_load()),
             ("@connect_within@", format!("{}ms", self.connect_within_ms)),
+            ("@read_within@", read_within.to_owned()),
+            ("@batch_read_within@", batch_read_within.to_owned()),
             ("@listen@", self.listen.to_string()),
             ("@container@", if self.is_in_container { OF_CONTAINERS } else { "" }.to_owned()),
         ];
@@ -236,12 +248,13 @@ impl Front {
     fn pods_by_load(&self) -> String {
         let first_round = self.servers(&|number| {
             let left_out_s = if number < CONTAINER_PODS_MIN { 1 } else { self.absent_s? };
-            Some(format!("max_fails=1 fail_timeout={left_out_s}s"))
+            (!self.far_pods.contains(&number)).then(|| format!("max_fails=1 fail_timeout={left_out_s}s"))
         });
-        format!(
-            "        least_conn;\n{first_round}{}",
-            self.servers(&|_| Some("backup max_fails=0".to_owned()))
-        )
+        let backups = self.servers(&|number| {
+            let weight = if self.far_pods.contains(&number) { FAR_WEIGHT } else { "" };
+            Some(format!("{weight}backup max_fails=0"))
+        });
+        format!("        least_conn;\n{first_round}{backups}")
     }
 
     /// An upstream in which the first pod gets every request until it fails. `least_conn` would prefer any idle pod, whatever

@@ -3,7 +3,8 @@
 
 use kassa::cli::up::nginx::{Front, Nginx};
 use kassa_testkit::http::{Conn, Response};
-use kassa_testkit::{Process, eventually, find_program, ports, spawning};
+use kassa_testkit::{Process, eventually, find_program, kassa, ports, run, spawning};
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
@@ -256,46 +257,57 @@ fn a_shed_request_says_so_only_if_nothing_can_have_been_done() {
     }
 }
 
-/// Stands for a pod that is too far away, or whose machine is off. Its queue is full, so the kernel ignores new connections.
-struct Unreachable {
-    listener: TcpListener,
-    _queued: TcpStream,
-}
-
-impl Unreachable {
-    fn new() -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
-        rustix::net::listen(&listener, 0).expect("a shorter queue");
-        let _queued = TcpStream::connect(listener.local_addr().expect("bound")).expect("queued");
-        Self { listener, _queued }
+/// `tests/faults/far_pods.py` has pods that really are far away.
+#[test]
+fn far_pods_get_a_request_as_soon_as_the_near_pod_has_failed_it() {
+    const REQUESTS: usize = 6;
+    for (act, far_requests) in [(DONE, 0), (SHED, REQUESTS), (Act::Close, REQUESTS)] {
+        let pods = [act, DONE, DONE].map(Pod::start);
+        let far = |front| Front { far_pods: [1, 2].into(), workers: 1, ..front };
+        let Some(nginx) = Running::start_with(&pods.each_ref().map(|pod| pod.address), far) else { return };
+        for _ in 0..REQUESTS {
+            let before = pods[0].seen().len();
+            assert_eq!(nginx.post(CHECKOUT, "").status, 200, "{act:?}");
+            assert!(pods[0].seen().len() <= before + 1, "{act:?}: the near pod was asked twice");
+        }
+        assert_eq!(pods[1].seen().len() + pods[2].seen().len(), far_requests, "{act:?}");
     }
 }
 
-/// `tests/faults/far_pods.py` has pods that really are far away.
 #[test]
-fn all_pods_are_asked_again_only_if_one_did_not_connect_in_time() {
-    const PATHS: [&str; 3] = ["/v1/customers/a%2Fb/orders/1?c=d", CHECKOUT, "/stock/batch_init/1/1/1"];
-    let unreachable = Unreachable::new();
-    let far = unreachable.listener.local_addr().expect("bound");
-    // (what the near pod does, whether the other pod is far or refuses; the near pod's requests, what the client is told)
-    let cases = [
-        (SHED, true, 4, "unavailable"),
-        (SHED, false, 2, "unavailable"),
-        (Act::Close, true, 4, "outcome_unknown"),
-        (Act::Answer(504, "{}"), false, 2, "outcome_unknown"),
-    ];
-    for ((act, is_far, requests, code), path) in
-        cases.into_iter().flat_map(|case| PATHS.map(|path| (case, path)))
-    {
-        let near = Pod::start(act);
-        let other = if is_far { far } else { own_address() };
-        let hasty = |front| Front { connect_within_ms: 100, ..front };
-        let Some(nginx) = Running::start_with(&[near.address, other], hasty) else { return };
-        let answer = nginx.post(path, "");
-        assert_eq!(problem_code(&answer), code, "{act:?} {is_far} {path}");
-        let request =
-            (format!("POST {path} HTTP/1.1"), answer.header("idempotency-key").expect("echoed").to_owned());
-        assert_eq!(near.seen(), vec![request; requests], "{act:?} {is_far}");
+fn far_pods_lengthen_the_time_outs_of_every_location() {
+    let time_outs = |flags: &[&str]| {
+        let conf = run(kassa().args(["nginx-config", "--for=compose"]).args(flags)).printed;
+        let is_time_out =
+            |line: &&str| line.starts_with("proxy_connect_timeout") || line.starts_with("proxy_read_timeout");
+        conf.lines()
+            .map(str::trim)
+            .filter(is_time_out)
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect::<String>()
+    };
+    assert_eq!(time_outs(&[]), "proxy_connect_timeout 100ms;proxy_read_timeout 15s;proxy_read_timeout 2s;");
+    assert_eq!(
+        time_outs(&["--far=2"]),
+        "proxy_connect_timeout 500ms;proxy_read_timeout 15500ms;proxy_read_timeout 2500ms;"
+    );
+}
+
+#[test]
+fn far_pods_need_compose_known_numbers_and_a_near_pod() {
+    let print = |flags: &str| run(kassa().arg("nginx-config").args(flags.split(' ')));
+    // (the flags, why they are refused, the flags after following the advice)
+    for (wrong, cause, right) in [
+        ("--far 2", "needs `--for compose`", "--for compose --far 2"),
+        ("--for kubernetes --far 2", "needs `--for compose`", "--for compose --far 2"),
+        ("--for compose --pods 3 --far 3,2", "names pod 3", "--for compose --pods 4 --far 3,2"),
+        ("--for compose --pods 3 --far 0,1,2", "needs a near one", "--for compose --pods 3 --far 1,2,2"),
+    ] {
+        let refused = print(wrong);
+        refused.expect(2, cause);
+        assert_eq!(refused.printed, "");
+        print(right).expect(0, "server kassa-2:8000 weight=1000 backup");
     }
 }
 

@@ -222,6 +222,23 @@ fn overwritten_records_leave_a_disk_that_has_no_room_to_merge_all_runs() {
     }
 }
 
+/// The last level has 72 files of one record. The file above it spans the 48 files of two shards, or all of them.
+#[test]
+fn a_piece_is_expected_only_if_fjall_takes_it() {
+    const SMALL_FILE_BYTES: u64 = 64 << 10;
+    for (first_shard, is_taken) in [(1, true), (0, false)] {
+        let directory = tempfile::tempdir().unwrap();
+        let (store, compactor) = with_runs(directory.path(), &[LAST], 24);
+        let tree = &compactor.tree;
+        store.records.tree.major_compact(SMALL_FILE_BYTES, tree.oldest_read()).unwrap();
+        add_run_to(&store, &compactor, LAST - 1, &[first_shard], 1, 2);
+        add_run_to(&store, &compactor, LAST - 2, &[2], 1, 3);
+        let is_expected = tree.piece_bytes_with(LAST - 1, SMALL_FILE_BYTES).is_some();
+        tree.run(tree.piece_strategy(LAST - 1, SMALL_FILE_BYTES)).unwrap();
+        assert_eq!((is_expected, tree.runs(LAST - 1) == 0), (is_taken, is_taken));
+    }
+}
+
 #[test]
 fn a_large_shard_leaves_a_disk_that_has_no_room_for_a_merge() {
     let directory = tempfile::tempdir().unwrap();

@@ -21,9 +21,9 @@ const LEDGER_AHEAD_MAX_S: u64 = 60;
 /// A disk sync that takes longer than this is reported to operators as a slow disk. Disks in data centres take 0.1 to 5 ms, and
 /// spinning disks 10 to 20 ms.
 const SYNC_MAX_US: u64 = 40_000;
-/// A disk counts as nearly full if its free space is below this, or below a tenth of the size of the pod's data. The storage
-/// engine needs that space for new journal files and for compaction.
-const FREE_MIN_BYTES: u64 = 256 * MIB;
+/// A disk counts as nearly full if its free space is below this, or below a tenth of the size of the pod's data. The stores
+/// keep this much for their journals and for compaction, so with less the pod may have no room for any snapshot.
+const FREE_MIN_BYTES: u64 = 320 * MIB;
 /// Pods may be 300 ms apart. The measured round trip also includes a sync, and the link's queue.
 const ROUND_TRIP_MAX_MS: u64 = 400;
 /// Operators are warned if a pod's clock differs from the median of all pods by more than this. The margin is wide because the
@@ -340,6 +340,15 @@ mod tests {
         }
         pods[2].links.iter_mut().for_each(|link| link.round_trip_ms = Some(320));
         assert_eq!(of_reports(&pods), []);
+    }
+
+    #[test]
+    fn a_disk_without_room_for_a_snapshot_is_nearly_full() {
+        let mut pods = healthy();
+        pods[1].disk.free_bytes = Some(320 * MIB);
+        assert_eq!(of_reports(&pods), []);
+        pods[1].disk.free_bytes = Some(319 * MIB);
+        assert_eq!(of_reports(&pods)[0].what, "pod 1: its disk is nearly full, 319 MiB are free");
     }
 
     #[test]

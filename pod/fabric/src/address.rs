@@ -2,6 +2,9 @@
 //!
 //! A link needs no name server while a known address works. So a dial begins at once, and a lookup runs beside it. The lookup
 //! has no time limit, and later dials use its answer.
+//!
+//! A hello at a wrong address does harm. Another pod of this cluster takes it for a new link, and drops the one that works. A
+//! young cluster takes it for proof that it is a second cluster. So the name comes first, and other addresses are soon forgotten.
 
 use super::handshake::{self, Dialed, LinkError};
 use super::hello::{Hello, Refusal};
@@ -15,7 +18,8 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
-use tokio::sync::{Notify, OwnedMutexGuard};
+use tokio::net::TcpStream;
+use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -56,40 +60,29 @@ pub struct Address {
     /// Held while a lookup runs. A lookup blocks a thread, and cannot be cancelled.
     lookup: Arc<tokio::sync::Mutex<()>>,
     known: Mutex<Known>,
-    /// Notified when the peer has dialed this pod.
-    seen: Notify,
     throttle: LogThrottle,
 }
 
 #[derive(Debug, Default)]
 struct Known {
-    /// Where the peer has dialed this pod from. This comes first, since DNS may take half a minute to learn a new pod's name.
-    seen: Option<SocketAddr>,
-    /// Where the last handshake has succeeded.
-    good: Option<SocketAddr>,
     /// The name server's last answer.
     named: Vec<SocketAddr>,
+    /// Where the peer has just dialed this pod from. DNS may take half a minute to learn a new pod's name. Behind NAT, this is
+    /// not the peer's address.
+    seen: Option<SocketAddr>,
+    /// Where the last handshake has succeeded, unless the name server has contradicted that since.
+    good: Option<SocketAddr>,
     /// What is wrong with the lookups, if the latest is slow or has failed.
     lookup_problem: Option<String>,
 }
 
 impl Known {
-    /// The addresses to try, in order. The addresses of the name are one attempt, in which they race each other.
-    fn attempts(&self) -> Vec<Vec<SocketAddr>> {
-        let remembered = [self.seen, self.good].into_iter().flatten();
-        let remembered =
-            remembered.map(|at| if self.named.contains(&at) { self.named.clone() } else { vec![at] });
-        let mut attempts = Vec::new();
-        for attempt in remembered.chain([self.named.clone()]) {
-            if !attempt.is_empty() && !attempts.contains(&attempt) {
-                attempts.push(attempt);
-            }
-        }
-        attempts
+    fn note_answer(&mut self, named: Vec<SocketAddr>) {
+        self.good.take_if(|good| !named.contains(good));
+        self.named = named;
     }
 
-    /// Forgets an address at which another pod has answered. That pod takes each dial for a new link of this pod, and so drops
-    /// the link that works.
+    /// Forgets an address at which another pod has answered.
     fn forget(&mut self, at: SocketAddr) {
         self.seen.take_if(|seen| *seen == at);
         self.good.take_if(|good| *good == at);
@@ -104,8 +97,8 @@ impl Address {
     }
 
     pub(crate) fn with_resolver(name: String, resolver: Box<Resolver>) -> Arc<Self> {
-        let (lookup, known, seen, throttle) = Default::default();
-        Arc::new(Self { name, resolver, lookup, known, seen, throttle })
+        let (lookup, known, throttle) = Default::default();
+        Arc::new(Self { name, resolver, lookup, known, throttle })
     }
 
     /// Says what is wrong, if the latest lookup is slow or has failed.
@@ -119,37 +112,40 @@ impl Address {
         // Convert an address such as `::ffff:10.0.0.1` to plain IPv4. A listener on `[::]` reports IPv4 peers in that form, but
         // not every system can dial it.
         self.known.lock().seen = port.map(|port| SocketAddr::new(ip.to_canonical(), port));
-        self.seen.notify_waiters();
     }
 
-    /// Tries each known address until a handshake succeeds. Waits for a lookup only if no address is known, and only briefly.
+    pub(crate) fn forget_seen(&self) {
+        self.known.lock().seen = None;
+    }
+
+    /// Dials the name's last answer, then where the peer has just dialed from, and then the last good address, until the peer
+    /// answers. Waits for a lookup only if there is neither a last answer nor a good address, and only briefly.
     ///
     /// # Errors
     /// The error at the addresses of the name, if it has any. A remembered address may belong to anybody by now.
     pub(crate) async fn dial(self: &Arc<Self>, call: Call<'_>) -> Result<Dialed, LinkError> {
         self.look_up_beside();
-        if self.known.lock().attempts().is_empty() {
-            self.unless_seen(timeout(SLOW_AFTER, self.lookup.lock())).await;
+        if matches!(&*self.known.lock(), Known { named, good: None, .. } if named.is_empty()) {
+            drop(timeout(SLOW_AFTER, self.lookup.lock()).await);
         }
-        let (attempts, named) = {
-            let known = self.known.lock();
-            (known.attempts(), known.named.clone())
+        let named = self.known.lock().named.clone();
+        let mut failure = match self.attempt(named.clone(), call).await {
+            Err(error) if !ends_dial(&error, call) => error,
+            ended => return ended,
         };
-        let mut failure = None;
-        for addresses in attempts {
-            let is_named = addresses == named;
-            match self.attempt(addresses, call).await {
+        let remembered = {
+            let known = self.known.lock();
+            [known.seen, known.good.filter(|good| known.seen != Some(*good))]
+        };
+        for at in remembered.into_iter().flatten().filter(|at| !named.contains(at)) {
+            match self.attempt(vec![at], call).await {
+                Err(error) if ends_dial(&error, call) => return Err(error),
+                Err(error) if named.is_empty() && !is_another_pod(&error) => failure = error,
+                Err(_) => {}
                 Ok(dialed) => return Ok(dialed),
-                Err(LinkError::Refused(why, known)) if why.stops(call.hello.pod) => {
-                    return Err(LinkError::Refused(why, known));
-                }
-                Err(LinkError::Seen) => return Err(LinkError::Seen),
-                Err(error) if is_named => failure = Some(error),
-                Err(error) if is_another_pod(&error) => {}
-                Err(error) => failure = failure.or(Some(error)),
             }
         }
-        Err(failure.unwrap_or(LinkError::NoAddress))
+        Err(failure)
     }
 
     /// Dials only what a lookup answers that begins now, however long that takes.
@@ -183,19 +179,43 @@ impl Address {
         }
     }
 
-    /// Shakes hands at the first of `addresses` that accepts a connection.
-    async fn attempt(&self, addresses: Vec<SocketAddr>, call: Call<'_>) -> Result<Dialed, LinkError> {
+    /// Shakes hands at the first of `addresses` that accepts a connection. If that handshake fails, goes on with the others.
+    async fn attempt(&self, mut addresses: Vec<SocketAddr>, call: Call<'_>) -> Result<Dialed, LinkError> {
+        let good = self.known.lock().good;
+        addresses.sort_by_key(|at| Some(*at) != good);
+        let mut failure = None;
+        while !addresses.is_empty() {
+            let (stream, at) = match kassa_net::connect_to_any(addresses.clone(), CONNECT_MAX).await {
+                Ok(connected) => connected,
+                // A failed handshake outranks this error, which could make the name look vacant.
+                Err(error) => return Err(failure.unwrap_or_else(|| error.into())),
+            };
+            match self.shake_hands(stream, at, call).await {
+                // A broken connection says less than an earlier address's refusal.
+                Err(error @ (LinkError::Io(_) | LinkError::Closed | LinkError::Silent(_))) => {
+                    failure = failure.or(Some(error));
+                }
+                Err(error) if !ends_dial(&error, call) => failure = Some(error),
+                ended => return ended,
+            }
+            addresses.retain(|other| *other != at);
+        }
+        Err(failure.unwrap_or(LinkError::NoAddress))
+    }
+
+    async fn shake_hands(
+        &self,
+        stream: TcpStream,
+        at: SocketAddr,
+        call: Call<'_>,
+    ) -> Result<Dialed, LinkError> {
         let Call { peer, hello, tls, within } = call;
-        let connected = self.unless_seen(kassa_net::connect_to_any(addresses, CONNECT_MAX)).await;
-        let stream = connected.ok_or(LinkError::Seen)??;
-        let at = stream.peer_addr()?;
         let introduced = timeout(within, handshake::introduce(stream, peer, hello, tls)).await;
         match introduced.unwrap_or(Err(LinkError::Silent(within))) {
             // A peer that is still starting only exchanges hellos, and then closes the connection. That is no link.
             Ok(dialed) if hello.takes_part && !dialed.theirs.takes_part => Err(LinkError::Starts),
             Ok(dialed) => {
-                let mut known = self.known.lock();
-                (known.seen, known.good) = (None, Some(at));
+                self.known.lock().good = Some(at);
                 Ok(dialed)
             }
             Err(error) => {
@@ -207,18 +227,10 @@ impl Address {
         }
     }
 
-    /// Gives `wait` up if the peer dials this pod meanwhile, since the peer may have a new address.
-    async fn unless_seen<T>(&self, wait: impl Future<Output = T>) -> Option<T> {
-        tokio::select! {
-            done = wait => Some(done),
-            () = self.seen.notified() => None,
-        }
-    }
-
     /// Begins a lookup, unless one is running.
     fn look_up_beside(self: &Arc<Self>) {
         if let Ok(literal) = self.name.parse() {
-            self.known.lock().named = vec![literal];
+            self.known.lock().note_answer(vec![literal]);
         } else if let Ok(turn) = self.lookup.clone().try_lock_owned() {
             self.spawn_lookup(turn, Purpose::Dial);
         }
@@ -246,7 +258,7 @@ impl Address {
         let is_unknown = answer.as_ref().is_err_and(connect_errors::is_unknown_name);
         // A name server that fails says nothing about the name, so its last answer stays.
         if answer.is_ok() || is_unknown {
-            self.known.lock().named = answer.as_ref().cloned().unwrap_or_default();
+            self.known.lock().note_answer(answer.as_ref().cloned().unwrap_or_default());
         }
         match &answer {
             Err(error) if !(is_unknown && purpose == Purpose::Probe) => {
@@ -286,6 +298,12 @@ async fn resolve(name: String, purpose: Purpose) -> Answer {
         Purpose::Probe => connect_errors::absolute(&name).await?,
     };
     Ok(tokio::net::lookup_host(name).await?.collect())
+}
+
+/// Whether no further address is tried: the peer has answered that it is starting, or this pod must stop.
+fn ends_dial(error: &LinkError, call: Call<'_>) -> bool {
+    matches!(error, LinkError::Starts)
+        || matches!(error, LinkError::Refused(why, _) if why.stops(call.hello.pod))
 }
 
 const fn is_another_pod(error: &LinkError) -> bool {

@@ -32,8 +32,6 @@ pub enum LinkError {
     RefusedByPeer(String),
     #[error("no address of it is known")]
     NoAddress,
-    #[error("it has just dialed this pod, perhaps from a new address")]
-    Seen,
     #[error("it has just started, and does not take part yet")]
     Starts,
     #[error("it closed the connection")]

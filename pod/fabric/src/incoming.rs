@@ -159,8 +159,10 @@ impl Incoming {
             Ok(()) => {
                 drop(handshaking);
                 tokio::select! {
-                    Err(error) = read(&shared, peer, link, stream, buffer) => error,
+                    // The end of a superseded link does not mean that the peer is gone.
+                    biased;
                     _ = ended => LinkError::Superseded,
+                    Err(error) = read(&shared, peer, link, stream, buffer) => error,
                 }
             }
             Err(error) => error,

@@ -120,20 +120,21 @@ impl Outgoing {
     /// Called when the incoming link from the same peer has broken. The peer is most likely gone, so this outgoing link is
     /// cut too, unless it is very new.
     pub fn other_half_broke(&self) {
+        self.address.forget_seen();
         let wire = self.wire.lock();
         if wire.up.as_ref().is_some_and(|up| up.since.elapsed() >= SETTLED_AFTER) {
             self.cut(wire, LinkError::OtherHalfBroke);
         }
     }
 
-    /// Records that the peer has dialed this pod from `at`, and wakes the task that dials back. `boot` is the id of the
-    /// peer's process.
+    /// Called when the peer has dialed this pod from `at`. Wakes the task that dials back. `boot` is the id of the peer's
+    /// process.
     pub fn peer_was_seen(&self, at: IpAddr, boot: u64) {
-        self.address.note_seen(at);
         let wire = self.wire.lock();
-        if wire.up.as_ref().is_some_and(|up| up.boot != boot) {
-            // The peer has restarted, so the outgoing link leads to its old process. Cut that link now, because the old host
-            // may be gone, and would then never close the connection.
+        if wire.up.as_ref().is_none_or(|up| up.boot != boot) {
+            self.address.note_seen(at);
+            // If there is a link, it leads to the peer's old process. Cut that link now, because the old host may be gone, and
+            // would then never close the connection.
             self.cut(wire, LinkError::Restarted);
         }
         self.seen.notify_one();
@@ -203,7 +204,6 @@ impl Outgoing {
                         backoff.reset();
                     }
                 }
-                Err(LinkError::Seen) => continue,
                 Err(error) => {
                     let line = format!("no link to {} at {}: {error}", self.peer, self.address);
                     throttle.warn(&line, &line);
@@ -242,6 +242,7 @@ impl Outgoing {
             wire.up = Some(Up { link, stream, sealer, boot, since });
             (wire.cut, wire.error) = (None, None);
             wire.breaks.note_up(boot);
+            self.address.forget_seen();
         }
         // Check again that the peer has the right disk. When the cluster replaces a peer's disk, this pod cuts the link in
         // `wire.up`. If that happened just after the handshake, this link was not in `wire.up` yet, and so was not cut.

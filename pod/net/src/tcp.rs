@@ -58,12 +58,19 @@ fn bind(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpListener> {
 /// Connects to the address that accepts first, using Happy Eyeballs (RFC 8305). The attempts overlap and alternate between IPv6
 /// and IPv4, so an address that does not answer costs little time. `within` is the time-out for each address.
 ///
+/// Also returns the address, since a socket no longer tells it once the connection is reset.
+///
 /// # Errors
 /// If no address accepts in time. The error is from the attempt that leaves the most doubt whether a server runs.
-pub async fn connect_to_any(addresses: Vec<SocketAddr>, within: Duration) -> io::Result<TcpStream> {
+pub async fn connect_to_any(
+    addresses: Vec<SocketAddr>,
+    within: Duration,
+) -> io::Result<(TcpStream, SocketAddr)> {
     let attempt = async |address: SocketAddr| {
         let connected = timeout(within, TcpStream::connect(address)).await;
-        connected.unwrap_or_else(|_| Err(io::Error::new(ErrorKind::TimedOut, "nobody is there")))
+        let stream =
+            connected.unwrap_or_else(|_| Err(io::Error::new(ErrorKind::TimedOut, "nobody is there")));
+        stream.map(|stream| (stream, address))
     };
     let mut untried = alternate_families(addresses).into_iter();
     let mut attempts = FuturesUnordered::new();
@@ -71,7 +78,7 @@ pub async fn connect_to_any(addresses: Vec<SocketAddr>, within: Duration) -> io:
     loop {
         attempts.extend(untried.next().map(attempt));
         match timeout(ATTEMPT_DELAY, attempts.next()).await {
-            Ok(Some(Ok(stream))) => return Ok(stream),
+            Ok(Some(Ok(connected))) => return Ok(connected),
             Ok(Some(Err(failed))) => error = std::cmp::max_by_key(error, failed, connect_errors::doubt),
             Ok(None) => return Err(error),
             Err(_still_pending) => {}
@@ -134,8 +141,8 @@ mod tests {
         // Fill the accept queue of `hanging` with one connection. The kernel then ignores further attempts to connect, like a
         // machine that is off.
         let _queued = TcpStream::connect(addresses[0]).await.unwrap();
-        let stream = connect_to_any(addresses.into(), Duration::MAX).await.unwrap();
-        assert_eq!(stream.peer_addr().unwrap(), addresses[2]);
+        let (stream, at) = connect_to_any(addresses.into(), Duration::MAX).await.unwrap();
+        assert_eq!([stream.peer_addr().unwrap(), at], [addresses[2]; 2]);
         let error = connect_to_any(vec![addresses[1]], Duration::MAX).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
         let error = connect_to_any(addresses[..2].into(), ATTEMPT_DELAY / 2).await.unwrap_err();

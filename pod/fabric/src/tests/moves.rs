@@ -50,8 +50,8 @@ async fn an_address_where_nobody_answers_holds_up_none_that_does() {
     let deaf = deaf.listen(0).unwrap();
     let _queued = TcpStream::connect(deaf.local_addr().unwrap()).unwrap();
     let began = Instant::now();
-    let peer = Address::new(address.to_string());
-    peer.note_seen(ELSEWHERE);
+    let peer = Address::new(deaf.local_addr().unwrap().to_string());
+    peer.note_seen(address.ip());
     let call = Call { peer: PodId(1), hello: &hello(0, 1, 1), tls: None, within: PATIENCE };
     assert_eq!(peer.dial(call).await.unwrap().stream.peer_addr().unwrap(), address);
     assert!(began.elapsed() < SOON, "{:?}", began.elapsed());

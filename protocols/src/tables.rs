@@ -46,6 +46,11 @@ pub trait Disk: Send + Sync {
     fn spare_bytes(&self, _shard: Shard) -> u64 {
         u64::MAX
     }
+
+    /// Whether a merge of table files is under way, whose end may add to [`Self::spare_bytes`].
+    fn is_merging(&self, _shard: Shard) -> bool {
+        false
+    }
 }
 
 /// The result of [`Disk::scan_page`].

@@ -337,6 +337,12 @@ impl Store {
         self.room.space(self.watched.dir()).room_for_snapshots()
     }
 
+    /// Whether a merge of any store on this disk is due or runs, or has left files to delete. Until then it takes room.
+    #[must_use]
+    pub fn is_merging(&self) -> bool {
+        self.room.is_merging()
+    }
+
     /// Makes the next start verify all files. Called after a failed read or commit, which may indicate damage.
     pub(crate) fn suspect(&self) {
         scrub::suspect(self.watched.dir());

@@ -279,6 +279,10 @@ impl Disk for Tables {
     fn spare_bytes(&self, shard: Shard) -> u64 {
         self.of(shard.module).spare_bytes()
     }
+
+    fn is_merging(&self, shard: Shard) -> bool {
+        self.of(shard.module).is_merging()
+    }
 }
 
 /// Runs `work` on each value, on one thread per value.

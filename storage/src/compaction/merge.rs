@@ -81,6 +81,7 @@ impl Tree {
         pace: Option<Pace>,
         claim: Option<Claim>,
     ) -> fjall::Result<Outcome> {
+        self.is_merging.store(true, Relaxed);
         let (dir, records, began) = (self.dir.clone(), self.records.clone(), SystemTime::now());
         NEXT.set(Some(Steps { dir, records, pace, claim, seen: 0, written_bytes: 0, spent_bytes: 0, began }));
         let result = self.run(strategy);

@@ -3,7 +3,7 @@
 //! A *run* is a set of files whose keys do not overlap. Each flush adds one to level 0. Each other level has one run, the
 //! newest data first:
 //!
-//! 1. When level 0 is full, it is merged into level 1.
+//! 1. When level 0 is full, or takes the room that snapshots need, it is merged into level 1.
 //! 2. `policy` names a level, and the runs above it move down to it. That writes no record.
 //! 3. If that level has several runs now, a thread of its own merges them slowly (`merge`). The levels above go on meanwhile.
 //! 4. `replaced` deletes the old files.
@@ -91,7 +91,7 @@ pub fn start(
     replaced: Replaced,
     Settings { room, first_level_files, on_fault }: Settings,
 ) -> io::Result<Background> {
-    let tree = Tree { dir: dir.to_owned(), db: db.clone(), records: records.clone() };
+    let tree = Tree::new(dir.to_owned(), db.clone(), records.clone());
     let mut compactor = Compactor { replaced, first_level_files, ..Compactor::new(tree, generations, room) };
     let can_wait = delay(records).is_zero() && replaced::has_room(dir);
     let mut pause = if can_wait { REST_AT_START } else { LOOK_EVERY };
@@ -172,13 +172,21 @@ impl Compactor {
     }
 
     fn step(&mut self) -> fjall::Result<()> {
+        let had_work = self.has_work();
         self.collect_ended_merges()?;
         self.replaced.step(&self.tree)?;
+        // A step that deletes the last files may begin the next merge, so the flag stays set until the step after it.
+        self.tree.is_merging.store(had_work || self.has_work(), Relaxed);
         if self.merges.is_empty() {
             self.replaced.delete_leftovers(&self.tree)?;
         }
         self.garbage.note_changes();
-        if self.tree.runs(0) >= self.first_level_files {
+        // Snapshots wait for the room that level 0 takes in the reserve, and for the room that merges have claimed.
+        let lacks_room = self.space().room_for_snapshots() == 0;
+        if lacks_room {
+            self.hurry_down_to(LAST);
+        }
+        if self.tree.runs(0) >= self.first_level_files || lacks_room && self.tree.is_first_level_large() {
             self.merge_first_level()?;
         }
         self.purge()?;

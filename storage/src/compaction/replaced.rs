@@ -143,7 +143,7 @@ mod tests {
         let links: Vec<_> = replaced.held.iter().map(|file| file.metadata().unwrap().nlink()).collect();
         assert_eq!(links, [0, 0], "fjall has deleted them, and they are still open");
         let (dir, db, records) = (directory.path().to_owned(), store.db.clone(), store.records.clone());
-        replaced.step(&Tree { dir, db, records }).unwrap();
+        replaced.step(&Tree::new(dir, db, records)).unwrap();
         assert_eq!(replaced.held.len(), 1);
     }
 }

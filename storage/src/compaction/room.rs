@@ -70,13 +70,22 @@ impl Room {
 
     /// The account of the disk that holds `dir`.
     pub(crate) fn space(&self, dir: &Path) -> Space {
-        let stores = self.stores.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let of_stores: u64 = stores.iter().filter_map(Weak::upgrade).map(|tree| reserve_of(&tree)).sum();
+        let of_stores: u64 = self.trees().iter().map(|tree| reserve_of(tree)).sum();
         Space {
             free: self.free_bytes(dir),
             reserve: FREE_BYTES_MIN + of_stores,
             claimed: self.claimed_bytes.load(Relaxed),
         }
+    }
+
+    /// Whether a merge takes room, or is due once snapshots lack room.
+    pub(crate) fn is_merging(&self) -> bool {
+        let is_merging = |tree: &Arc<Tree>| tree.is_first_level_large() || tree.is_merging.load(Relaxed);
+        self.claimed_bytes.load(Relaxed) > 0 || self.trees().iter().any(is_merging)
+    }
+
+    fn trees(&self) -> Vec<Arc<Tree>> {
+        self.stores.lock().unwrap_or_else(PoisonError::into_inner).iter().filter_map(Weak::upgrade).collect()
     }
 
     #[cfg(not(test))]

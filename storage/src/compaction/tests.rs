@@ -32,7 +32,7 @@ fn runs(store: &Store) -> usize {
 fn open_by_hand(dir: &Path) -> (Store, Compactor) {
     let mut store = Store::open(dir, Options::default()).unwrap();
     store._compaction = Some(Background::start("none", drop).unwrap());
-    let tree = Tree { dir: dir.to_owned(), db: store.db.clone(), records: store.records.clone() };
+    let tree = Tree::new(dir.to_owned(), store.db.clone(), store.records.clone());
     let compactor = Compactor::new(tree, store.generations.clone(), store.room.clone());
     (store, compactor)
 }

@@ -1,19 +1,26 @@
 //! The levels of a store's LSM tree, and the moves between them.
 
-use super::policy::LEVELS;
+use super::policy::{FILE_BYTES, LEVELS};
 use fjall::{AbstractTree, Database, Keyspace};
 use lsm_tree::compaction::{CompactionStrategy, MoveDown};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 /// A handle to a store's LSM tree.
 pub struct Tree {
     pub dir: PathBuf,
     pub db: Database,
     pub records: Keyspace,
+    /// Set from the start of a merge until the files that it has replaced are deleted.
+    pub is_merging: AtomicBool,
 }
 
 impl Tree {
+    pub const fn new(dir: PathBuf, db: Database, records: Keyspace) -> Self {
+        Self { dir, db, records, is_merging: AtomicBool::new(false) }
+    }
+
     /// Moves the files of level `from` to level `to` without rewriting them. They become its newest runs, so they must pass no
     /// other level with files, and may move up only into a level without records.
     pub fn move_runs(&self, from: usize, to: usize) -> fjall::Result<()> {
@@ -47,6 +54,11 @@ impl Tree {
     /// The free space that the next merge of level 0 needs. An eighth is added for what the pod writes meanwhile.
     pub fn first_merge_bytes(&self) -> u64 {
         (self.bytes(0) + self.bytes(1)) / 8 * 9
+    }
+
+    /// Whether level 0 adds so much to the reserve that a short disk should have it merged, however few files it has.
+    pub fn is_first_level_large(&self) -> bool {
+        self.bytes(0) >= FILE_BYTES / 2
     }
 
     pub fn run(&self, strategy: impl CompactionStrategy + 'static) -> lsm_tree::Result<()> {

@@ -49,6 +49,7 @@ struct Contents {
     rotten: bool,
     /// The most bytes that staged copies may take, if the disk is short of room.
     room_bytes: Option<usize>,
+    is_merging: bool,
 }
 
 /// A write to the tables that is not durable yet. `if_kept` is applied when the write becomes durable, and
@@ -222,6 +223,10 @@ impl Disk {
         self.stores().room_bytes = bytes;
     }
 
+    pub fn set_merging(&self, is_merging: bool) {
+        self.stores().is_merging = is_merging;
+    }
+
     pub fn staged_bytes(&self) -> usize {
         let stores = self.stores();
         let staged = stores.tables.iter().filter(|(shard, _)| shard.is_staged()).flat_map(|(_, table)| table);
@@ -283,6 +288,10 @@ impl tables::Disk for Disk {
     fn spare_bytes(&self, _shard: Shard) -> u64 {
         let room_bytes = self.stores().room_bytes;
         room_bytes.map_or(u64::MAX, |room| room.saturating_sub(self.staged_bytes()) as u64)
+    }
+
+    fn is_merging(&self, _shard: Shard) -> bool {
+        self.stores().is_merging
     }
 }
 

@@ -42,6 +42,42 @@ fn a_pod_without_room_for_a_snapshot_waits_quietly_and_says_so() {
     assert_eq!(status(&world, AWAY).waits_for_room, None);
 }
 
+/// A merge takes all room from the pod that has been away, just after its first snapshot has begun.
+fn with_a_merge_during_a_snapshot() -> World {
+    let mut world = after_an_absence(Scenario { backlog_bytes_max: Some(BACKLOG_BYTES_MAX), ..steady() });
+    world = forget_missed_entries(world);
+    world.start(AWAY);
+    let by_us = world.now_us + 5 * SECOND_US;
+    until(&mut world, by_us, |world| world.pods[AWAY].disk.staged_bytes() > 0).expect("nothing spins");
+    world.pods[AWAY].disk.set_room(Some(0));
+    world.pods[AWAY].disk.set_merging(true);
+    run(&mut world, SECOND_US);
+    let staged_bytes = world.pods[AWAY].disk.staged_bytes();
+    run(&mut world, 5 * SECOND_US);
+    assert!(staged_bytes > 0, "the snapshot is dropped");
+    assert_eq!(world.pods[AWAY].disk.staged_bytes(), staged_bytes, "chunks are taken without room");
+    world
+}
+
+#[test]
+fn a_snapshot_goes_on_after_a_merge_has_given_its_room_back() {
+    let mut world = with_a_merge_during_a_snapshot();
+    world.pods[AWAY].disk.set_room(None);
+    world.pods[AWAY].disk.set_merging(false);
+    recovery_us(&mut world, 5 * SECOND_US);
+}
+
+#[test]
+fn a_snapshot_is_dropped_if_the_merge_brings_no_room_or_takes_long() {
+    for (is_merging, within_us) in [(false, SECOND_US), (true, 3 * SECOND_US)] {
+        let mut world = with_a_merge_during_a_snapshot();
+        world.pods[AWAY].disk.set_merging(is_merging);
+        run(&mut world, within_us);
+        assert!(says_that_it_waits(&status(&world, AWAY)), "{:?}", status(&world, AWAY).not_ready);
+        assert_eq!(world.pods[AWAY].disk.staged_bytes(), 0, "what did not fit is deleted");
+    }
+}
+
 #[test]
 fn a_voter_that_needs_a_snapshot_for_a_few_entries_is_never_ready() {
     let mut world = world(Scenario { operations: 80, history_bytes_max: 0, ..steady() }, 7);

@@ -106,7 +106,9 @@ impl Node {
         }
         self.shards.tick(now, self.router.routes(), &mut self.out);
         self.sending.tick(now, &mut self.shards, &self.out);
-        self.receive(|receiving, pod| receiving.tick(now, pod));
+        for (from, chunk) in self.receive(|receiving, pod| receiving.tick(now, pod)) {
+            self.handle_chunk(now, from, chunk);
+        }
         self.readiness.tick(&self.shards);
         self.place(|reconciler, replicas, detector| reconciler.tick(now, replicas, detector));
         self.refills.tick(now, &self.shards, &self.disks, self.router.routes(), &mut self.out);

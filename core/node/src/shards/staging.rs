@@ -49,4 +49,9 @@ impl Shards {
     pub fn spare_bytes(&self, shard: Shard) -> u64 {
         self.tables.spare_bytes(shard)
     }
+
+    /// Whether a merge is under way on the disk of the shard's store.
+    pub fn is_merging(&self, shard: Shard) -> bool {
+        self.tables.is_merging(shard)
+    }
 }

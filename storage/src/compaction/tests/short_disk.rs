@@ -154,6 +154,34 @@ fn the_reserve_grows_with_the_next_merge_of_level_0() {
     assert!(with_level_1 >= needs(&compactor) + 10 * MIB);
 }
 
+/// Level 0 has three files, and takes 36 MiB.
+#[test]
+fn a_large_level_0_is_merged_once_snapshots_lack_room() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut compactor) = with_runs(directory.path(), &[6, 0, 0, 0], 64);
+    leave_room(&compactor, FILE_BYTES + MIB);
+    compactor.step().unwrap();
+    assert_eq!(compactor.tree.runs(0), 3, "it is merged although snapshots have room");
+
+    leave_room(&compactor, FILE_BYTES);
+    assert!(store.spare_bytes() == 0 && store.is_merging());
+    step_until(&mut compactor, "the merge has ended", |_| !store.is_merging());
+    assert!(store.spare_bytes() > 30 * MIB);
+    assert_newest(&store, &[0, 1, 2], 64, 4);
+}
+
+#[test]
+fn a_merge_runs_at_full_speed_once_snapshots_lack_room() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut compactor) = with_a_long_merge(directory.path());
+    let hurry = compactor.merges[&LAST].hurry.clone();
+    compactor.step().unwrap();
+    assert!(store.is_merging() && !hurry.load(Relaxed));
+    leave_room(&compactor, FILE_BYTES);
+    compactor.step().unwrap();
+    assert!(hurry.load(Relaxed));
+}
+
 /// Level 1 takes 72 MiB, and the others 3 MiB each. The reserve leaves no room to merge any of them.
 #[test]
 fn a_large_level_1_does_not_keep_snapshots_waiting() {

@@ -7,6 +7,7 @@ use crate::wal::Wal;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
+use std::iter::repeat;
 
 /// The most snapshots that arrive at once. Each takes room on the disk beside the records that it is to replace.
 const ARRIVING_MAX: usize = 4;
@@ -14,6 +15,10 @@ const ARRIVING_MAX: usize = 4;
 const STALLED_AFTER: Span = Span::from_millis(10_000);
 /// After a snapshot has found no room, the pod does not ask for that shard for this long, unless the disk gets more room.
 const NO_ROOM_PAUSE: Span = Span::from_millis(60_000);
+/// The longest that a snapshot waits for a merge to give room back. Its sender gives up after 10 s of silence.
+const MERGE_WAIT_MAX: Span = Span::from_millis(8_000);
+/// The most chunks that a waiting snapshot holds in memory. Only a distant sender has more in flight.
+const HELD_CHUNKS_MAX: usize = 32;
 /// How often a pod that waits for room looks at its disk.
 const LOOK_FOR_ROOM_EVERY: Span = Span::from_millis(250);
 
@@ -31,7 +36,10 @@ struct Arriving {
     from: PodId,
     number: u64,
     next: u32,
+    /// When the last chunk was taken.
     heard_at: Time,
+    /// The chunks that wait for the end of a merge. They are not acknowledged, so the sender pauses.
+    held: Vec<Part>,
     /// How far the replica here had applied its log when the snapshot began.
     applied: u64,
     /// The room on the disk when the snapshot began.
@@ -64,13 +72,21 @@ impl Receiving {
         self.arriving.contains_key(&shard) || self.without_room.contains_key(&shard)
     }
 
-    /// Takes a chunk and acknowledges it, or has the sender give up. Says whether the chunk was taken.
+    /// Takes a chunk and acknowledges it, holds it during a merge, or has the sender give up. Says whether the chunk was taken.
     pub fn handle_chunk(&mut self, now: Time, from: PodId, chunk: Part, pod: &mut Receiver) -> bool {
         let Part { shard, copy, no, .. } = chunk;
         if no == 0 {
             self.begin(now, from, &chunk, pod);
         }
-        let is_taken = self.take(now, from, chunk, pod);
+        let has_room = pod.shards.spare_bytes(shard) > 0;
+        if let Some(arriving) =
+            self.arriving.get_mut(&shard).filter(|it| (it.from, it.number) == (from, copy))
+            && arriving.holds_next_chunk(now, || !has_room && pod.shards.is_merging(shard))
+        {
+            arriving.held.push(chunk);
+            return false;
+        }
+        let is_taken = self.take(now, from, chunk, has_room, pod);
         if let Some((no_room, group)) = self.without_room.get(&shard).zip(pod.shards.group_mut(shard)) {
             // Each request would bring a first chunk, only to be refused.
             group.replica_mut().ask_after(no_room.paused_until);
@@ -97,18 +113,18 @@ impl Receiving {
         let is_hopeless = |it: &NoRoom| now < it.paused_until && !it.is_over(spare_bytes);
         if !(is_needless || is_busy || is_taken || self.without_room.get(&shard).is_some_and(is_hopeless)) {
             let (number, applied) = (first.copy, replica.applied());
+            let held = Vec::new();
             self.arriving
-                .insert(shard, Arriving { from, number, next: 0, heard_at: now, applied, spare_bytes });
+                .insert(shard, Arriving { from, number, next: 0, heard_at: now, held, applied, spare_bytes });
         }
     }
 
-    fn take(&mut self, now: Time, from: PodId, chunk: Part, pod: &mut Receiver) -> bool {
+    fn take(&mut self, now: Time, from: PodId, chunk: Part, has_room: bool, pod: &mut Receiver) -> bool {
         let Part { shard, copy, no, records, position } = chunk;
         let Some(arriving) = self.arriving.get_mut(&shard).filter(|it| (it.from, it.number) == (from, copy))
         else {
             return false;
         };
-        let has_room = pod.shards.spare_bytes(shard) > 0;
         if has_room {
             self.without_room.remove(&shard);
         } else {
@@ -136,17 +152,20 @@ impl Receiving {
         true
     }
 
-    /// Forgets what concerns shards that have got entries from a log, and asks again for those that have got room.
-    pub fn tick(&mut self, now: Time, pod: &mut Receiver) {
-        if !self.without_room.is_empty() && now >= self.look_for_room_at {
-            self.look_for_room_at = now + LOOK_FOR_ROOM_EVERY;
-            self.end_waits(now, pod.shards);
-        }
+    /// Forgets what concerns shards that have got entries from a log, and asks again for those that have got room. Returns held
+    /// chunks with their senders, which the caller must handle again in this order.
+    pub fn tick(&mut self, now: Time, pod: &mut Receiver) -> Vec<(PodId, Part)> {
         let overtaken =
             self.arriving.iter().find(|(shard, it)| has_moved_on(**shard, it.applied, pod.shards));
         if let Some((&shard, _)) = overtaken {
             self.abandon(shard, pod);
         }
+        if now < self.look_for_room_at {
+            return Vec::new();
+        }
+        self.look_for_room_at = now + LOOK_FOR_ROOM_EVERY;
+        self.end_waits(now, pod.shards);
+        self.arriving.values_mut().flat_map(|it| repeat(it.from).zip(std::mem::take(&mut it.held))).collect()
     }
 
     fn end_waits(&mut self, now: Time, shards: &mut Shards) {
@@ -183,6 +202,14 @@ impl Receiving {
         while let Some((&shard, _)) = self.arriving.iter().find(|(shard, it)| is_over(**shard, it)) {
             self.abandon(shard, pod);
         }
+    }
+}
+
+impl Arriving {
+    /// Whether the next chunk waits, behind other chunks or for a merge. A snapshot that has staged nothing is refused instead.
+    fn holds_next_chunk(&self, now: Time, has_merge_taken_room: impl FnOnce() -> bool) -> bool {
+        let may_wait = self.next > 0 && now.since(self.heard_at) < MERGE_WAIT_MAX;
+        self.held.len() < HELD_CHUNKS_MAX && (!self.held.is_empty() || may_wait && has_merge_taken_room())
     }
 }
 

@@ -26,6 +26,7 @@ mod accounts;
 mod by_account;
 mod carts;
 mod chain;
+mod debts;
 mod decisions;
 mod digest;
 mod lookups;

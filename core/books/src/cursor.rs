@@ -43,6 +43,11 @@ pub enum Cursor {
         search: OrderSearch,
         after: SortKey,
     },
+    /// Like `SearchWithOptions`, among the orders with money outstanding.
+    SearchOutstanding {
+        search: OrderSearch,
+        after: SortKey,
+    },
 }
 
 /// The position and hash of the last entry that a client has read in one ledger.

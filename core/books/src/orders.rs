@@ -8,6 +8,7 @@ pub fn rewind(order: &mut Order, version: u64) {
         // A refund does not record its version, so the other changes have to be ruled out first.
         let was_paid_before = order.undo_correction()
             || order.shipments.pop_if(|shipment| shipment.version == order.version).is_some()
+            || order.payments.pop_if(|payment| payment.version == order.version).is_some()
             || order.refunds.pop().is_some();
         if !was_paid_before {
             *order = Order {

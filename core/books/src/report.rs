@@ -1,5 +1,6 @@
 //! The sums of a day or a month. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
 
+mod debts;
 mod taxes;
 mod voids;
 
@@ -8,9 +9,11 @@ pub use voids::{VoidedRefunds, Voids};
 
 use super::{Cluster, Result, heads, read, seek, shards_of};
 use kassa_contract::currency::Currency;
+use kassa_contract::debts::Parts;
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderState, Payment};
+use kassa_contract::sales::{ByCurrency, DebtSums, PeriodSums};
 use kassa_protocols::ids::Module;
 use kassa_shop::ledger::{CartEvent, Change, Entry, OrderEvent};
 use std::collections::BTreeMap;
@@ -38,6 +41,7 @@ pub struct Report {
     pub units_shipped: u128,
     pub currencies: BTreeMap<Currency, Sums>,
     pub taxes: TaxTable,
+    pub debts: ByCurrency<DebtSums>,
 }
 
 /// The counts and amounts of one currency.
@@ -58,12 +62,12 @@ impl Sums {
     fn of(change: &Change) -> Self {
         let mut sums = Self { sales: change.sales_in_currency(), ..Self::default() };
         if let Change::Placed(order) = change {
-            sums.split(order.payment, order.wallet_part, order.tax());
+            sums.split(order.payment, order.parts(), order.tax());
         } else if let Change::Decided(decision) = change {
             if let OrderEvent::Refunded(refund) = &decision.event {
-                sums.split(decision.payment, refund.wallet_part, refund.tax);
+                sums.split(decision.payment, refund.parts(decision.payment), refund.tax);
             } else {
-                sums.split(decision.payment, decision.wallet_part, decision.tax);
+                sums.split(decision.payment, decision.parts(), decision.tax);
             }
         } else if let Change::FundsAdded(_) | Change::FundsTaken(_) | Change::Adjusted(_) = change {
             let delta = change.delta_in_currency();
@@ -73,15 +77,16 @@ impl Sums {
         sums
     }
 
-    /// Fills in the tax, and the part of the amount that went through a payment provider instead of the wallet. Both
+    /// Fills in the tax, and the part of the amount that went through a payment provider. Both
     /// stay zero unless `self.sales` counts a sale or a refund.
-    fn split(&mut self, payment: Option<Payment>, wallet_part: Money, tax: Money) {
+    fn split(&mut self, payment: Option<Payment>, parts: Parts, tax: Money) {
         let Sales { sales, sold, refunds, refunded } = self.sales;
         [self.tax, self.refunded_tax] =
             [sales, refunds].map(|count| if count > 0 { tax } else { Money::ZERO });
-        let is_all_wallet = wallet_part > Money::ZERO && wallet_part == sold.max(refunded);
-        if payment == Some(Payment::External) && !is_all_wallet {
-            let [sold, refunded] = [sold, refunded].map(|amount| amount.saturating_sub(wallet_part));
+        let external = parts.through_provider();
+        let is_all_elsewhere = external == Money::ZERO && sold.max(refunded) > Money::ZERO;
+        if payment == Some(Payment::External) && !is_all_elsewhere {
+            let [sold, refunded] = [sold, refunded].map(|amount| amount.min(external));
             self.external = Sales { sales, sold, refunds, refunded };
         }
     }
@@ -125,6 +130,9 @@ impl Report {
         let sums = Sums::of(change);
         self.sales.add(change.sales());
         self.taxes.add(change);
+        if let Some(debts) = debts::sums_of(change) {
+            self.debts.entry(change.currency()).or_default().include(&debts);
+        }
         if let Some(currency) = change.currency() {
             self.currencies.entry(currency).or_default().add(&sums);
             self.external.add(Sales { sold: Money::ZERO, refunded: Money::ZERO, ..sums.external });

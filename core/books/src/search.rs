@@ -60,7 +60,12 @@ pub async fn find_orders(
         data.extend(Some(order).filter(|order| search.matches(order)));
     }
     let has_more = !merged.is_empty() || shards.iter().any(|shard| !shard.keys.is_empty());
-    let cursor = has_more.then(|| Cursor::SearchWithOptions { search, after }.encode());
+    let cursor = if search.is_outstanding {
+        Cursor::SearchOutstanding { search, after }
+    } else {
+        Cursor::SearchWithOptions { search, after }
+    };
+    let cursor = has_more.then(|| cursor.encode());
     Ok(Page { data, cursor, truncated: shards.iter().any(|shard| shard.truncated) })
 }
 
@@ -73,6 +78,9 @@ fn start(asked: &OrderSearch, cursor: Option<&str>) -> Result<(OrderSearch, Sort
         None => (asked.clone(), asked.filter.to.map_or(SortKey::MIN, SortKey::last_at)),
         Some(Cursor::Search { filter, after }) => (OrderSearch { filter, ..OrderSearch::default() }, after),
         Some(Cursor::SearchWithOptions { search, after }) => (search, after),
+        Some(Cursor::SearchOutstanding { search, after }) => {
+            (OrderSearch { is_outstanding: true, ..search }, after)
+        }
         Some(_) => return Err(Error::BadCursor),
     };
     if search == *asked || *asked == OrderSearch::default() {
@@ -154,7 +162,7 @@ impl ShardSearch {
     async fn read_keys(&mut self, cluster: &impl Cluster, search: &OrderSearch, count: usize) -> Result<()> {
         let Some(after) = self.next else { return Ok(()) };
         let OrderSearch { filter, oldest_first, .. } = search;
-        let (index, limit) = (filter.index(), count.try_into().unwrap_or(u16::MAX));
+        let (index, limit) = (search.index(), count.try_into().unwrap_or(u16::MAX));
         let op = if *oldest_first {
             LedgerOp::IndexBefore { index, before: after, limit }
         } else {

@@ -10,14 +10,15 @@ pub use accounts::{AccountName, Customer, Item, ItemOrCustomer, Listing, Locatio
 pub use entries::{Entry, OrderVersion};
 pub use events::Event;
 pub use orders::{
-    Order, OrderLine, Refund, RefundVoid, RefundedLine, Shipment, ShipmentVoid, ShippedLine, VoidedShipment,
+    Order, OrderLine, OrderPayment, Refund, RefundFailure, RefundVoid, RefundedLine, Shipment, ShipmentVoid,
+    ShippedLine, VoidedShipment,
 };
 pub use taxes::TaxByRate;
 
 use jiff::Timestamp;
 use jiff::fmt::temporal::DateTimePrinter;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::money::Money;
+use kassa_contract::money::{Money, SignedMoney};
 use serde::{Serialize, Serializer};
 use std::fmt;
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, SchemaFormat, Type};
@@ -64,6 +65,20 @@ impl Serialize for Decimal {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         // Most amounts of a plain order are zero.
         if self.0 == Money::ZERO { serializer.serialize_str("0") } else { serializer.collect_str(self) }
+    }
+}
+
+/// Like [`Decimal`], for an amount that may be negative.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SignedDecimal(pub SignedMoney);
+
+impl Serialize for SignedDecimal {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.0 < SignedMoney::ZERO {
+            serializer.collect_str(&self.0)
+        } else {
+            Decimal(self.0.abs()).serialize(serializer)
+        }
     }
 }
 

@@ -39,6 +39,7 @@ impl<'a> Turnover<'a> {
                 OrderEvent::Released | OrderEvent::Expired | OrderEvent::Replaced { .. } => return None,
                 OrderEvent::Extended(_) | OrderEvent::Shipped(_) => return None,
                 OrderEvent::ShipmentVoided(_) | OrderEvent::ShipmentTracked(_) => return None,
+                OrderEvent::PaymentRecorded(_) | OrderEvent::RefundFailed(_) => return None,
             };
             Some(Self { kind, region: decision.tax_region.as_ref(), taxes: taxes.into(), amount, tax })
         } else if let Change::Cart(event, amount, _) = change {

@@ -65,6 +65,10 @@ pub enum EventKind {
     OrderShipmentVoided,
     #[strum(serialize = "stock.unshipped")]
     StockUnshipped,
+    #[strum(serialize = "order.payment_recorded")]
+    OrderPaymentRecorded,
+    #[strum(serialize = "order.refund_failed")]
+    OrderRefundFailed,
 }
 
 /// The CloudEvents `type` for the name of an [`EventKind`].

@@ -6,10 +6,10 @@ use crate::currency::Amounts;
 use crate::extensible;
 use crate::items::{Listing, LocationUnits};
 use crate::level::Level;
-use crate::money::Money;
+use crate::money::{Money, SignedMoney};
 use crate::orders::{Order, Ref};
-use crate::sales::SalesByCurrency;
-use crate::search::{OrderIndex, SortKey};
+use crate::sales::{ByCurrency, DaySums, SalesByCurrency};
+use crate::search::{Awaited, OrderIndex, SortKey};
 use bytes::Bytes;
 use kassa_protocols::ids::{Incarnation, TxnId};
 use serde::{Deserialize, Serialize};
@@ -135,6 +135,8 @@ pub enum LedgerOp {
         before: SortKey,
         limit: u16,
     },
+    /// Like `Sales` and `Voids` together, with the sums of debts, and all as of one moment. Needs cluster level 7.
+    Days(Vec<LedgerTime>),
 }
 
 impl LedgerOp {
@@ -142,6 +144,9 @@ impl LedgerOp {
     pub(crate) const fn level(&self) -> Level {
         use LedgerOp::*;
         match self {
+            Days(_)
+            | Index { index: OrderIndex::Open(Awaited::Money), .. }
+            | IndexBefore { index: OrderIndex::Open(Awaited::Money), .. } => Level::DEBTS,
             Advance(_) | Trim(_) | Head | Entries { .. } | History { .. } | Seek(_) => Level::LEDGER,
             Account(_) | Accounts { .. } | Orders { .. } | OrdersOf { .. } => Level::LEDGER,
             Records { .. } | Carts { .. } => Level::LEDGER,
@@ -177,7 +182,7 @@ pub enum LedgerAnswer {
         records: Vec<(Bytes, Bytes)>,
         next: Option<Bytes>,
     },
-    /// Here and in `Sales`, `truncated` says that the shard has yet to index some orders from before cluster level 3.
+    /// Here and below, `truncated` says that the shard has yet to index some orders from before cluster level 3.
     Index {
         keys: Vec<SortKey>,
         has_more: bool,
@@ -185,6 +190,10 @@ pub enum LedgerAnswer {
     },
     Sales {
         days: Vec<SalesByCurrency>,
+        truncated: bool,
+    },
+    Days {
+        days: Vec<ByCurrency<DaySums>>,
         truncated: bool,
     },
 }
@@ -375,9 +384,9 @@ impl Balance {
     /// Formats `value`, which may be negative, as money for a wallet or as a count for an item.
     #[must_use]
     pub fn show(self, value: i128) -> String {
-        match (self, Money::from_units(value.saturating_abs())) {
-            (Self::Wallet { .. }, Some(amount)) => format!("{}{amount}", if value < 0 { "-" } else { "" }),
-            (Self::Item { .. }, _) | (_, None) => value.to_string(),
+        match self {
+            Self::Wallet { .. } => SignedMoney(value).to_string(),
+            Self::Item { .. } => value.to_string(),
         }
     }
 }

@@ -43,8 +43,10 @@ impl Level {
     pub const SECOND_CLUSTERS: Self = Self(5);
     /// The first level at which an order's lines have rates of tax.
     pub const TAX_RATES: Self = Self(6);
+    /// The first level with invoices, payments and failed refunds, by which an order has money outstanding.
+    pub const DEBTS: Self = Self(7);
     /// The highest level that this build supports.
-    pub const HIGHEST: Self = Self(6);
+    pub const HIGHEST: Self = Self(7);
 
     /// Makes a random disk id that ends in this level, which is the highest that the pod's build supports.
     #[must_use]

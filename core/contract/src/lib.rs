@@ -4,6 +4,7 @@
 //! `kassa-books` and `kassa-shop` through `kassa-client`, which reads the ledgers.
 
 pub mod currency;
+pub mod debts;
 pub mod event;
 pub mod extensible;
 mod ids;

@@ -3,6 +3,10 @@
 //! An amount is an `i128` that counts units of 10^-18. Inputs have up to 15 digits before the point and 18 after it,
 //! which leaves room to add 170,000 of the largest amounts. Floating point is never used.
 
+mod signed;
+
+pub use signed::SignedMoney;
+
 use core::fmt::NumBuffer;
 use serde::{Deserialize, Serialize};
 use std::fmt;

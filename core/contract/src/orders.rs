@@ -2,10 +2,12 @@
 
 mod corrections;
 mod names;
+mod payments;
 mod requests;
 
-pub use corrections::{Correction, CorrectionRequest, Tracking, Void};
+pub use corrections::{Correction, CorrectionRequest, Failure, Tracking, Void};
 pub use names::{Fingerprint, Locator, OrderName, Ref};
+pub use payments::{PAYMENTS_MAX, PaymentId, PaymentRequest, RecordedPayment, Via};
 pub use requests::*;
 
 use crate::currency::Currency;
@@ -72,7 +74,7 @@ extensible! {
         /// Whether paid units stay on hand until they are shipped.
         pub ship: bool,
         pub metadata: Metadata,
-        /// The part of the total that the wallet pays, if an outside provider takes the rest.
+        /// The part of the total that the wallet pays, if an outside provider takes the rest or the rest is invoiced.
         ///
         /// Zero if the wallet pays everything ([`Payment::Wallet`]). [`Self::wallet_amount`] is right in both cases.
         pub wallet_part: Money,
@@ -87,6 +89,12 @@ extensible! {
         pub tax_region: Option<TaxRegion>,
         /// Whether the shop gave the lines' taxes beside their rates.
         pub has_own_taxes: bool,
+    }
+    #[since(DEBTS)]
+    struct OrderAdded7 {
+        /// When an invoice has to be paid.
+        pub due_at: Option<LedgerTime>,
+        pub payments: Vec<RecordedPayment>,
     }
 }
 
@@ -119,6 +127,19 @@ pub enum OrderState {
 pub enum Payment {
     Wallet,
     External,
+    /// The customer pays later. Occurs only from cluster level 7 on.
+    Invoice,
+}
+
+impl Payment {
+    /// The lowest cluster level at which all pods know this way to pay.
+    #[must_use]
+    pub const fn level(self) -> Level {
+        match self {
+            Self::Wallet | Self::External => Level::LEDGER,
+            Self::Invoice => Level::DEBTS,
+        }
+    }
 }
 
 extensible! {
@@ -158,10 +179,9 @@ extensible! {
     struct RefundAdded {
         /// The tax that `amount` contains.
         pub tax: Money,
-        /// The part of the refund that went to the wallet, if the order was paid through an outside provider.
+        /// The part of the refund that went to the wallet.
         ///
-        /// Zero for an order with [`Payment::Wallet`]. [`Order::refunded_to_wallet`] gives the right amount for both
-        /// kinds of order.
+        /// Zero for an order with [`Payment::Wallet`]. [`Self::parts`] gives the right amount for every kind of order.
         pub wallet_part: Money,
         /// Whether the refund cancels units that had not been shipped. Otherwise its units are returns.
         pub unshipped: bool,
@@ -179,6 +199,13 @@ extensible! {
     struct RefundAdded6 {
         /// The parts of `amount` and `tax` at each rate that has a part, from the highest rate down.
         pub taxes: Vec<RatePart>,
+    }
+    #[since(DEBTS)]
+    struct RefundAdded7 {
+        /// The part of `amount` that only lowered what is outstanding, when the refund was made. [`Self::parts`] adds
+        /// what has failed since.
+        pub offset: Money,
+        pub failed: Option<Failure>,
     }
 }
 
@@ -233,6 +260,7 @@ impl Order {
         lines
             .chain(refunds)
             .chain(self.shipments.iter().map(Shipment::own_level))
+            .chain(self.payment.map(Payment::level))
             .fold(self.own_level(), Level::max)
     }
 
@@ -280,14 +308,17 @@ impl Order {
                 + it.reason.len()
                 + it.reference.as_ref().map_or(0, String::len)
                 + 45 * (it.lines.len() + it.taxes.len())
+                + it.failed.as_ref().map_or(0, |failure| 100 + failure.reason.len())
         });
+        let payments = (self.payments.iter())
+            .map(|it| 120 + it.id.len() + it.reason.len() + it.reference.as_ref().map_or(0, String::len));
         let voids: usize = self.voids().map(|void| 100 + void.reason.len()).sum();
         let shipment = |it: &Shipment| {
             100 + it.id.len() + it.current_reference().map_or(0, String::len) + 30 * it.lines.len()
         };
         let metadata = self.metadata.iter().map(|(key, value)| key.len() + value.len());
-        500 + voids
-            + lines.chain(refunds).chain(self.shipments.iter().map(shipment)).chain(metadata).sum::<usize>()
+        let shipments = self.shipments.iter().map(shipment);
+        500 + voids + lines.chain(refunds).chain(payments).chain(shipments).chain(metadata).sum::<usize>()
     }
 
     /// For each line, how many of its units are refunded.
@@ -339,15 +370,19 @@ impl Order {
     /// When the order was paid. That time is not known for a hold that was captured below cluster level 3.
     #[must_use]
     pub fn paid_at(&self) -> Option<LedgerTime> {
-        let later_versions = (self.refunds.len() + self.shipments.len() + self.correction_count()) as u64;
-        let was_paid_at_once = self.state == OrderState::Paid && self.version == 1 + later_versions;
+        let later_versions =
+            self.refunds.len() + self.shipments.len() + self.payments.len() + self.correction_count();
+        let was_paid_at_once = self.state == OrderState::Paid && self.version == 1 + later_versions as u64;
         self.captured_at.or(was_paid_at_once.then_some(self.created_at))
     }
 
-    /// Whether the order's latest change was its payment.
+    /// Whether the order's latest change was its sale.
     #[must_use]
     pub fn is_newly_paid(&self) -> bool {
-        self.state == OrderState::Paid && self.refunds.is_empty() && self.shipments.is_empty()
+        self.state == OrderState::Paid
+            && self.refunds.is_empty()
+            && self.shipments.is_empty()
+            && self.payments.is_empty()
     }
 }
 

@@ -6,13 +6,14 @@
 //! 33 and 34.
 //!
 //! `rates` computes the tax of an order with rates, and `refunds_by_rate` splits its refunds among those rates.
+//! [`crate::debts`] says who pays.
 
 mod rates;
 mod refunds_by_rate;
 
 use crate::currency::Coin;
 use crate::money::Money;
-use crate::orders::{Line, Order, Payment, Refund, Returned};
+use crate::orders::{Line, Order, Refund, Returned};
 use crate::request::Refusal;
 use crate::v1::Declined;
 use num_bigint::BigUint;
@@ -25,14 +26,6 @@ impl Line {
 
     fn discounted_price(&self) -> Money {
         self.price().saturating_sub(self.discount)
-    }
-}
-
-impl Refund {
-    /// The money that the provider had already given back when the refund was recorded.
-    #[must_use]
-    pub const fn settled_amount(&self) -> Money {
-        if self.settled { self.amount } else { Money::ZERO }
     }
 }
 
@@ -181,13 +174,13 @@ impl Order {
     /// The part of the total that the wallet pays.
     #[must_use]
     pub fn wallet_amount(&self) -> Money {
-        if self.payment == Some(Payment::Wallet) { self.total } else { self.wallet_part }
+        self.parts().wallet
     }
 
     /// The part of the total that an outside provider takes.
     #[must_use]
     pub fn external_amount(&self) -> Money {
-        self.total.saturating_sub(self.wallet_amount())
+        self.parts().external
     }
 
     /// The sum of the refunds that are not voided.
@@ -199,21 +192,7 @@ impl Order {
     /// The part of one of the order's refunds that went to the wallet.
     #[must_use]
     pub fn refunded_to_wallet(&self, refund: &Refund) -> Money {
-        if self.payment == Some(Payment::Wallet) { refund.amount } else { refund.wallet_part }
-    }
-
-    /// The part of one of the order's refunds that goes through the provider. That includes a [settled](Refund::settled_amount)
-    /// amount, which the shop must not pay again.
-    #[must_use]
-    pub fn refunded_externally(&self, refund: &Refund) -> Money {
-        refund.amount.saturating_sub(self.refunded_to_wallet(refund))
-    }
-
-    /// The money that the provider has taken, and has not given back.
-    #[must_use]
-    pub fn left_with_provider(&self) -> Money {
-        let given_back = self.standing_refunds().map(|refund| self.refunded_externally(refund)).sum();
-        self.external_amount().saturating_sub(given_back)
+        refund.parts(self.payment).wallet
     }
 
     /// The parts of the total and of the tax that are not refunded.

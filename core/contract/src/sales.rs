@@ -2,7 +2,7 @@
 
 use crate::currency::Currency;
 use crate::money::{Money, WHOLE_DIGITS_MAX};
-use crate::orders::{Order, Refund};
+use crate::orders::{Order, RecordedPayment, Refund, Via};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,8 +10,52 @@ use std::fmt;
 /// The most days of a report, which is the longest quarter of a year.
 pub const REPORT_DAYS_MAX: usize = 92;
 
-/// The sums of one period, for each currency that had a sale or a refund.
-pub type SalesByCurrency = BTreeMap<Option<Currency>, SalesSums>;
+/// The sums of one period, for each currency that has any.
+pub type ByCurrency<S> = BTreeMap<Option<Currency>, S>;
+pub type SalesByCurrency = ByCurrency<SalesSums>;
+
+/// Sums of a period, from which those of longer and shorter periods are made.
+pub trait PeriodSums: Copy + Default + PartialEq {
+    fn include(&mut self, other: &Self);
+
+    /// Subtracts `part`, all of which must have been counted in `self`.
+    fn exclude(&mut self, part: &Self);
+}
+
+/// All that the sales report says about one day and one currency.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct DaySums {
+    pub sales: SalesSums,
+    /// The refunds that were voided on the day.
+    pub voided: SalesSums,
+    pub debts: DebtSums,
+}
+
+impl DaySums {
+    /// Puts together the three kinds of sums of consecutive days, as far as all three lists reach.
+    #[must_use]
+    pub fn join(
+        sales: Vec<SalesByCurrency>,
+        voided: Vec<SalesByCurrency>,
+        debts: Vec<ByCurrency<DebtSums>>,
+    ) -> Vec<ByCurrency<Self>> {
+        let mut days = Vec::new();
+        for ((sales, voided), debts) in sales.into_iter().zip(voided).zip(debts) {
+            let mut day = ByCurrency::<Self>::new();
+            sales.into_iter().for_each(|(currency, sums)| day.entry(currency).or_default().sales = sums);
+            voided.into_iter().for_each(|(currency, sums)| day.entry(currency).or_default().voided = sums);
+            debts.into_iter().for_each(|(currency, sums)| day.entry(currency).or_default().debts = sums);
+            days.push(day);
+        }
+        days
+    }
+
+    pub fn include(&mut self, other: &Self) {
+        self.sales.include(&other.sales);
+        self.voided.include(&other.voided);
+        self.debts.include(&other.debts);
+    }
+}
 
 /// The sales and refunds of one period in one currency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -43,17 +87,6 @@ impl SalesSums {
         self.wallet_refunds = self.wallet_refunds.plus(order.refunded_to_wallet(refund).into());
     }
 
-    pub fn include(&mut self, other: &Self) {
-        self.orders += other.orders;
-        self.combine_amounts(other, MoneySum::plus);
-    }
-
-    /// Subtracts `part`, whose sales and refunds must all have been counted in `self`.
-    pub fn exclude(&mut self, part: &Self) {
-        self.orders -= part.orders;
-        self.combine_amounts(part, MoneySum::minus);
-    }
-
     fn combine_amounts(&mut self, other: &Self, combine: impl Fn(MoneySum, MoneySum) -> MoneySum) {
         *self = Self {
             orders: self.orders,
@@ -65,6 +98,72 @@ impl SalesSums {
             refunded_tax: combine(self.refunded_tax, other.refunded_tax),
             wallet_refunds: combine(self.wallet_refunds, other.wallet_refunds),
         };
+    }
+}
+
+impl PeriodSums for SalesSums {
+    fn include(&mut self, other: &Self) {
+        self.orders += other.orders;
+        self.combine_amounts(other, MoneySum::plus);
+    }
+
+    fn exclude(&mut self, part: &Self) {
+        self.orders -= part.orders;
+        self.combine_amounts(part, MoneySum::minus);
+    }
+}
+
+/// What has changed the orders' outstanding amounts in one period and one currency.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct DebtSums {
+    /// The part of the sales that invoices left unpaid.
+    pub invoiced: MoneySum,
+    /// The part of the refunds that was offset when they were made.
+    pub offset: MoneySum,
+    /// The part of the voided refunds that was offset, or had failed.
+    pub voided_offset: MoneySum,
+    /// What providers have failed to pay of refunds.
+    pub failed: MoneySum,
+    /// For each [`Via`], the payments that came to the shop.
+    pub received: [MoneySum; 3],
+    /// For each [`Via`], the payments that went to customers.
+    pub paid_out: [MoneySum; 3],
+}
+
+impl DebtSums {
+    #[must_use]
+    pub fn of_payment(payment: &RecordedPayment) -> Self {
+        let mut sums = Self::default();
+        sums.received[payment.via as usize] = payment.amount.above_zero().into();
+        sums.paid_out[payment.via as usize] = payment.amount.below_zero().into();
+        sums
+    }
+
+    /// Formats what came this way, less what went.
+    #[must_use]
+    pub fn show_payments(&self, via: Via) -> String {
+        self.received[via as usize].show_difference(self.paid_out[via as usize])
+    }
+
+    fn combine(&mut self, other: &Self, combine: impl Fn(MoneySum, MoneySum) -> MoneySum) {
+        *self = Self {
+            invoiced: combine(self.invoiced, other.invoiced),
+            offset: combine(self.offset, other.offset),
+            voided_offset: combine(self.voided_offset, other.voided_offset),
+            failed: combine(self.failed, other.failed),
+            received: std::array::from_fn(|via| combine(self.received[via], other.received[via])),
+            paid_out: std::array::from_fn(|via| combine(self.paid_out[via], other.paid_out[via])),
+        };
+    }
+}
+
+impl PeriodSums for DebtSums {
+    fn include(&mut self, other: &Self) {
+        self.combine(other, MoneySum::plus);
+    }
+
+    fn exclude(&mut self, part: &Self) {
+        self.combine(part, MoneySum::minus);
     }
 }
 

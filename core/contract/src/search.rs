@@ -2,6 +2,7 @@
 
 use crate::ids::{ItemId, OrderId};
 use crate::level::Level;
+use crate::money::SignedMoney;
 use crate::orders::{Fulfilment, Order, OrderState, Ref};
 use crate::time::LedgerTime;
 use serde::{Deserialize, Serialize};
@@ -23,30 +24,22 @@ impl OrderFilter {
     pub fn matches(&self, order: &Order) -> bool {
         self.id.as_ref().is_none_or(|id| *id == order.name.id)
             && (self.reference.is_none() || self.reference == order.reference)
-            && (self.awaits.is_none() || self.awaits == Awaited::by(order))
+            && self.awaits.is_none_or(|awaited| awaited.is_awaited_by(order))
             && self.from.is_none_or(|from| from <= order.created_at)
             && self.to.is_none_or(|to| order.created_at < to)
     }
-
-    /// The narrowest index that lists all matching orders.
-    #[must_use]
-    pub fn index(&self) -> OrderIndex {
-        match (&self.reference, &self.id, self.awaits) {
-            (Some(reference), ..) => OrderIndex::Reference(reference.clone()),
-            (None, Some(id), _) => OrderIndex::Id(id.clone()),
-            (None, None, Some(awaited)) => OrderIndex::Open(awaited),
-            (None, None, None) => OrderIndex::All,
-        }
-    }
 }
 
-/// A filter, together with the options that cluster level 4 has added to searches.
+/// A filter, together with the options that later cluster levels have added to searches.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderSearch {
     pub filter: OrderFilter,
     pub oldest_first: bool,
     /// The order holds units of this item, or has some left to ship.
     pub sku: Option<ItemId>,
+    /// Somebody owes money on the order. Released cursors have the fields above, so a cursor says this by its variant.
+    #[serde(skip)]
+    pub is_outstanding: bool,
 }
 
 impl OrderSearch {
@@ -57,13 +50,33 @@ impl OrderSearch {
                 order.lines.iter().zip(order.progress()).filter(|(line, _)| line.stock && line.sku == *sku);
             lines.any(|(_, progress)| order.state == OrderState::Held || progress.committed > 0)
         };
-        self.filter.matches(order) && self.sku.as_ref().is_none_or(waits_with)
+        self.filter.matches(order)
+            && self.sku.as_ref().is_none_or(waits_with)
+            && (!self.is_outstanding || Awaited::Money.is_awaited_by(order))
+    }
+
+    /// The narrowest index that lists all matching orders.
+    #[must_use]
+    pub fn index(&self) -> OrderIndex {
+        let OrderFilter { reference, id, awaits, .. } = &self.filter;
+        match (reference, id, self.is_outstanding.then_some(Awaited::Money).or(*awaits)) {
+            (Some(reference), ..) => OrderIndex::Reference(reference.clone()),
+            (None, Some(id), _) => OrderIndex::Id(id.clone()),
+            (None, None, Some(awaited)) => OrderIndex::Open(awaited),
+            (None, None, None) => OrderIndex::All,
+        }
     }
 
     /// The lowest cluster level at which all pods understand the search.
     #[must_use]
     pub const fn level(&self) -> Level {
-        if self.oldest_first || self.sku.is_some() { Level::CORRECTIONS } else { Level::COMMERCE }
+        if self.is_outstanding {
+            Level::DEBTS
+        } else if self.oldest_first || self.sku.is_some() {
+            Level::CORRECTIONS
+        } else {
+            Level::COMMERCE
+        }
     }
 }
 
@@ -74,16 +87,20 @@ pub enum Awaited {
     Payment = 0,
     /// The order is paid, and has units left to ship.
     Shipment = 1,
+    /// The order is paid, and the customer or the shop owes money on it. Occurs only from cluster level 7 on.
+    Money = 2,
 }
 
 impl Awaited {
-    /// `None` unless the order is open.
+    pub const ALL: [Self; 3] = [Self::Payment, Self::Shipment, Self::Money];
+
     #[must_use]
-    pub fn by(order: &Order) -> Option<Self> {
-        if order.state == OrderState::Held {
-            return Some(Self::Payment);
+    pub fn is_awaited_by(self, order: &Order) -> bool {
+        match self {
+            Self::Payment => order.state == OrderState::Held,
+            Self::Shipment => matches!(order.fulfilment(), Some(Fulfilment::Open | Fulfilment::Partial)),
+            Self::Money => order.outstanding() != SignedMoney::ZERO,
         }
-        matches!(order.fulfilment(), Some(Fulfilment::Open | Fulfilment::Partial)).then_some(Self::Shipment)
     }
 }
 

@@ -6,10 +6,10 @@ use crate::ids::{ID_BYTES_MAX, ItemId, OrderId, UserId};
 use crate::items::LocationId;
 use crate::ledger::{Account, Balance, LedgerTime};
 use crate::level::Level;
-use crate::money::Money;
+use crate::money::{Money, SignedMoney};
 use crate::orders::{
-    Actor, CorrectionRequest, Fingerprint, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine,
-    RefundRequest, ShipmentRequest,
+    Actor, CorrectionRequest, Fingerprint, Locator, Order, OrderName, OrderState, PaymentRequest, Purchase,
+    PurchaseLine, RefundRequest, ShipmentRequest,
 };
 use kassa_protocols::ids::OpId;
 use serde::{Deserialize, Serialize};
@@ -65,6 +65,7 @@ pub enum V1Op {
     /// Moves the end of a hold to this time, unless the hold ends later already.
     Extend(Locator, LedgerTime),
     Correct(Locator, CorrectionRequest),
+    RecordPayment(Locator, PaymentRequest),
 }
 
 extensible! {
@@ -227,7 +228,7 @@ pub enum Declined {
     TotalMismatch(Money),
     /// The order is in this state, and not held: another request has ended the hold, or the order was never held.
     OrderIs(OrderState),
-    /// Only a paid order can be refunded.
+    /// Only a paid order takes refunds, shipments and payments.
     NotPaid(OrderState),
     /// A line of the request is invalid. The strings in this enum are human-readable reasons.
     BadLine(String),
@@ -275,6 +276,14 @@ pub enum Declined {
     AlreadyReturned(String),
     /// The shipment was allowed beyond the order's limits, and so cannot be voided.
     ShipmentBeyondLimits,
+    /// This variant and all below it occur only from cluster level 7 on.
+    PaymentExceedsOrder(String),
+    /// The order takes only a payment of this amount, which is outstanding.
+    TooManyPayments(SignedMoney),
+    /// A settled refund and a payment through the provider would record the same money.
+    ReferenceUsed(String),
+    /// The refund has nothing for the provider to pay.
+    NothingToFail,
 }
 
 impl V1Op {
@@ -289,14 +298,16 @@ impl V1Op {
             AdjustStock(_, adjustment) => adjustment.own_level(),
             PutCustomer(_, Some(adjustment)) | AdjustWallet(_, adjustment) => adjustment.own_level(),
             Purchase(purchase) => {
-                purchase.lines.iter().map(PurchaseLine::own_level).fold(purchase.own_level(), Level::max)
+                let level = purchase.own_level().max(purchase.terms.payment().level());
+                purchase.lines.iter().map(PurchaseLine::own_level).fold(level, Level::max)
             }
             Refund(_, refund) => refund.own_level(),
             FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => Level::LEDGER,
             PutCustomer(_, None) | Capture(..) | Release(_) => Level::LEDGER,
             Ship(_, shipment) => shipment.own_level().max(Level::COMMERCE),
             Extend(..) => Level::COMMERCE,
-            Correct(..) => Level::CORRECTIONS,
+            Correct(_, request) => request.correction.level(),
+            RecordPayment(..) => Level::DEBTS,
         }
     }
 
@@ -310,6 +321,7 @@ impl V1Op {
             | AdjustWallet(_, WalletAdjustment { actor, .. })
             | Refund(_, RefundRequest { actor, .. })
             | Ship(_, ShipmentRequest { actor, .. })
+            | RecordPayment(_, PaymentRequest { actor, .. })
             | Correct(_, CorrectionRequest { actor, .. }) => actor.as_ref(),
             FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => None,
             PutCustomer(_, None) | Purchase(_) | Capture(..) | Release(_) | Extend(..) => None,
@@ -330,6 +342,7 @@ impl V1Op {
             Refund(order, it) => Refund(order.clone(), RefundRequest { actor, ..it.clone() }),
             Ship(order, it) => Ship(order.clone(), ShipmentRequest { actor, ..it.clone() }),
             Correct(order, it) => Correct(order.clone(), CorrectionRequest { actor, ..it.clone() }),
+            RecordPayment(order, it) => RecordPayment(order.clone(), PaymentRequest { actor, ..it.clone() }),
             FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => return None,
             PutCustomer(_, None) | Purchase(_) | Capture(..) | Release(_) | Extend(..) => return None,
         })

@@ -190,6 +190,9 @@ impl Typed {
             V1Op::Correct(order, it) => {
                 Self::Payment(of_order(&order), Write(Users::Correct { order, request: it.into() }))
             }
+            V1Op::RecordPayment(order, it) => {
+                Self::Payment(of_order(&order), Write(Users::RecordPayment { order, payment: it.into() }))
+            }
             V1Op::Release(order) => Self::Payment(of_order(&order), Write(Users::Release(order))),
             V1Op::Refund(order, it) => {
                 Self::Payment(of_order(&order), Write(Users::Refund { order, refund: it.into() }))

@@ -5,7 +5,10 @@ use super::problem::{Code, Problem};
 use axum::response::Response;
 use kassa_contract::currency::CURRENCIES_MAX;
 use kassa_contract::items::{LOCATIONS_MAX, split_account};
-use kassa_contract::orders::{OrderState, REFUNDED_LINES_MAX, REFUNDS_MAX, SHIPMENTS_MAX, SHIPPED_LINES_MAX};
+use kassa_contract::money::SignedMoney;
+use kassa_contract::orders::{
+    OrderState, PAYMENTS_MAX, REFUNDED_LINES_MAX, REFUNDS_MAX, SHIPMENTS_MAX, SHIPPED_LINES_MAX,
+};
 use kassa_contract::request::{ItemId, NotReplaced, Outcome, Refusal};
 use kassa_contract::v1::Declined;
 use kassa_runtime::handle::Handle;
@@ -134,7 +137,7 @@ fn decline(why: Declined) -> Problem {
         Declined::OrderIs(OrderState::Paid | OrderState::Held) => {
             (Code::OrderPaid, "another request has paid the order: read the order to see its payment, which only a refund undoes".to_owned())
         }
-        Declined::NotPaid(state) => (Code::OrderNotPaid, format!("the order is {}: only a paid order can be refunded or shipped", <&str>::from(state))),
+        Declined::NotPaid(state) => (Code::OrderNotPaid, format!("the order is {}: only a paid order takes refunds, shipments and payments", <&str>::from(state))),
         Declined::BadLine(what) => (Code::BadLine, what),
         Declined::RefundExceedsOrder(what) => (Code::RefundExceedsOrder, what),
         Declined::TooManyRefunds => (Code::OrderFull, format!("an order takes {REFUNDS_MAX} refunds, with {REFUNDED_LINES_MAX} lines together")),
@@ -187,8 +190,22 @@ fn decline(why: Declined) -> Problem {
         Declined::ShipmentBeyondLimits => {
             (Code::OrderFull, format!("a shipment beyond the order's {SHIPMENTS_MAX} shipments or {SHIPPED_LINES_MAX} shipped lines cannot be voided"))
         }
+        Declined::PaymentExceedsOrder(what) => (Code::PaymentExceedsOrder, what),
+        Declined::TooManyPayments(outstanding) => (Code::OrderFull, too_many_payments(outstanding)),
+        Declined::ReferenceUsed(what) => (Code::ReferenceUsed, what),
+        Declined::NothingToFail => (Code::NothingToFail, "the refund's `external_amount` is 0, so the provider has nothing to pay".to_owned()),
     };
     Problem::new(code, detail)
+}
+
+fn too_many_payments(outstanding: SignedMoney) -> String {
+    let limit =
+        format!("an order takes {PAYMENTS_MAX} payments, and then only one of all that is outstanding");
+    if outstanding == SignedMoney::ZERO {
+        format!("{limit}: nothing is, so book this money outside kassa")
+    } else {
+        format!("{limit}: once {outstanding} has been paid in all, record that as one payment")
+    }
 }
 
 #[cfg(test)]

@@ -106,6 +106,9 @@ codes! {
     AlreadyReturned = CONFLICT, "already_returned", "Units already returned";
     AmountNeeded = CONFLICT, "amount_needed", "Refund needs an amount";
     NotATestCluster = CONFLICT, "not_a_test_cluster", "Not a test cluster";
+    PaymentExceedsOrder = CONFLICT, "payment_exceeds_order", "Payment exceeds order";
+    ReferenceUsed = CONFLICT, "reference_used", "Reference already recorded";
+    NothingToFail = CONFLICT, "nothing_to_fail", "Nothing for the provider to pay";
 }
 
 impl Code {

@@ -1,5 +1,6 @@
 //! `kassa report`: the sums of a day or a month.
 
+mod debts;
 mod span;
 mod taxes;
 
@@ -22,6 +23,8 @@ Example:
   kassa report s3://shop/kassa --day 2025-03-01    from a backup, which also has trimmed days
 
 A void counts on its own day: subtract it from the refunds or the shipments.
+What is sold or refunded goes through a provider (external), stays unpaid (on invoice, offset), or is the wallets' part.
+A sum of payments is what came to the shop, less what went to customers.
 The table of tax has the net amount and the tax at each rate. Due are the sales and the voids, less the refunds.
 A day or a month that has not ended, or that began before the oldest entries of the ledger, is marked as incomplete.
 So is one with a sum above 1.7e20. If a trim has taken some of its entries, the exit code is 1.
@@ -81,6 +84,7 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
         units_shipped,
         ref currencies,
         ref taxes,
+        ref debts,
     } = report;
     let incomplete: Vec<String> = [
         (as_of.0 + 1 < times.end.0).then(|| format!("the {unit} had not ended at {}", time(as_of))),
@@ -96,7 +100,10 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     print::line(&if args.json {
         let currencies: Value = currencies
             .iter()
-            .map(|(code, sums)| (code.to_string(), as_json(sums, voids.refunds_in(Some(*code)))))
+            .map(|(code, sums)| {
+                let object = as_json(sums, voids.refunds_in(Some(*code)));
+                (code.to_string(), debts::add_to_json(object, debts.get(&Some(*code))))
+            })
             .collect();
         let (voided, voided_count) =
             (voids.refunds_in(None), voids.refunds.values().map(|it| it.count).sum::<u64>());
@@ -112,7 +119,7 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
             "voided_refunds": voided_count, "voided": voided.amount.to_string(), "voided_external": voided.external.to_string(),
             "voided_shipments": voids.shipments, "units_unshipped": voids.units.to_string(), "taxes": taxes::as_json(taxes),
         });
-        report.to_string()
+        debts::add_to_json(report, debts.get(&None)).to_string()
     } else {
         std::iter::once(format!("{name} in {}", args.zone()))
             .chain(rows(&report, &voids))
@@ -150,6 +157,7 @@ fn rows(report: &Report, voids: &Voids) -> Vec<String> {
     unnamed.push(format!("  prepaid for carts     {prepaid}"));
     unnamed.push(format!("  prepayments returned  {prepayments_returned}"));
     unnamed.extend(voids.refunds.get(&None).into_iter().flat_map(rows_of_voided));
+    unnamed.extend(debts::rows(report.debts.get(&None)));
     if report.currencies.is_empty() {
         unnamed[0] += &format!(", {units} units");
         return unnamed.into_iter().chain(shipped).collect();
@@ -162,6 +170,7 @@ fn rows(report: &Report, voids: &Voids) -> Vec<String> {
         rows.push(format!("  tax in sales          {}", sums.tax));
         rows.push(format!("  tax in refunds        {}", sums.refunded_tax));
         rows.extend(voids.refunds.get(&Some(*currency)).into_iter().flat_map(rows_of_voided));
+        rows.extend(debts::rows(report.debts.get(&Some(*currency))));
     }
     rows.push("without a currency".to_owned());
     rows.extend(unnamed);

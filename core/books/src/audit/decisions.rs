@@ -1,6 +1,6 @@
 //! Checks a new order's amounts, and that each later decision, such as a refund, fits the order's state at that time.
 
-use super::taxes;
+use super::{debts, taxes};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Line, Order, OrderState, Progress, Refund, Shipment};
 use kassa_shop::ledger::{Decision, OrderEvent};
@@ -13,7 +13,7 @@ pub fn check_purchase(order: &Order) -> Result<(), String> {
     } else if order.wallet_part > order.total {
         Err(format!("the wallet pays {} of its total of {}", order.wallet_part, order.total))
     } else {
-        taxes::check_purchase(order)
+        debts::check_purchase(order).and_then(|()| taxes::check_purchase(order))
     }
 }
 
@@ -31,6 +31,8 @@ pub fn check_decision(order: &Order, decision: &Decision) -> Result<(), String> 
             (OrderState::Paid, voided.as_ref().map(|it| it.version))
         }
         ShipmentTracked(shipment) => (OrderState::Paid, shipment.tracking.as_ref().map(|it| it.version)),
+        RefundFailed(refund) => (OrderState::Paid, refund.failed.as_ref().map(|it| it.version)),
+        PaymentRecorded(payment) => (OrderState::Paid, Some(payment.version)),
     };
     if *decision != (Decision { captured_at, ..Decision::about(order, event.clone()) })
         || recorded_version != Some(version)
@@ -47,7 +49,9 @@ pub fn check_decision(order: &Order, decision: &Decision) -> Result<(), String> 
         Refunded(new) if new.lines.iter().any(|(line, _)| lacks(*line)) => "a refund names an unknown line",
         Refunded(new) if new.wallet_part > new.amount => "the wallet gets more than a refund's amount",
         Refunded(new) if new.unshipped && !order.ship => "units are cancelled that left with the sale",
-        Refunded(new) if new.settled && decision.credit() > Money::ZERO => "a settled refund pays the wallet",
+        Refunded(new) if new.settled && order.refunded_to_wallet(new) > Money::ZERO => {
+            "a settled refund pays the wallet"
+        }
         Refunded(new) if new.voided.is_some() => "a new refund is already voided",
         Shipped(new) if new.voided.is_some() || new.tracking.is_some() => {
             "a new shipment is already corrected"
@@ -66,9 +70,8 @@ pub fn check_decision(order: &Order, decision: &Decision) -> Result<(), String> 
             }
             "a shipment gets a second tracking number"
         }
-        Refunded(_) | Shipped(_) | Extended(_) | Captured { .. } | Released | Expired | Replaced { .. } => {
-            return Ok(());
-        }
+        Refunded(_) | Shipped(_) | RefundFailed(_) | PaymentRecorded(_) => return Ok(()),
+        Extended(_) | Captured { .. } | Released | Expired | Replaced { .. } => return Ok(()),
     };
     Err(problem.to_owned())
 }
@@ -106,13 +109,10 @@ pub fn check_bounds(order: &Order) -> Result<(), String> {
         if ships(line) { it.shipped.saturating_add(it.cancelled) > line.quantity } else { it.shipped > 0 }
     };
     let tax: Money = order.standing_refunds().map(|refund| refund.tax).sum();
-    let external: Money = order.standing_refunds().map(|refund| order.refunded_externally(refund)).sum();
     if order.refunded() > order.total || lines().any(|(line, it)| it.refunded > line.quantity) {
         Err(format!("its refunds of {} exceed its total of {}, or its units", order.refunded(), order.total))
     } else if tax > order.tax() {
         Err(format!("its refunds have {tax} of tax, and it has {}", order.tax()))
-    } else if external > order.external_amount() {
-        Err(format!("the provider pays back {external}, and has taken {}", order.external_amount()))
     } else if let Some(line) = lines().position(is_overdrawn) {
         Err(format!("more units of line {line} are shipped or cancelled than were committed"))
     } else if let Some(line) =
@@ -120,6 +120,6 @@ pub fn check_bounds(order: &Order) -> Result<(), String> {
     {
         Err(format!("more units of line {line} are returned than were shipped"))
     } else {
-        taxes::check_refunds(order)
+        debts::check_bounds(order).and_then(|()| taxes::check_refunds(order))
     }
 }

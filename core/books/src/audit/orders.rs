@@ -2,6 +2,7 @@
 //!
 //! Records and entries are sorted by order, so only one order is in memory at a time.
 
+use super::debts;
 use super::decisions::{check_bounds, check_decision, check_purchase};
 use super::digest::digest;
 use super::lookups;
@@ -207,6 +208,7 @@ impl Tracked {
                 let moves = decision.apply(order);
                 check_decision(&before, &decision)?;
                 check_bounds(order)?;
+                debts::check_event(&before, &decision.event)?;
                 replacements.add_decision(at, order, &decision)?;
                 Ok((Some(before), moves))
             }

@@ -19,7 +19,7 @@ pub struct EntryRow {
     pub entry: shapes::Entry,
     /// The tax in the order's total or in the refund, in the order's currency.
     pub tax: Option<String>,
-    /// For a sale, a refund or its void: the provider's reference of the order's payment.
+    /// For a sale, a refund, its void or failure, and a payment: the order's `reference`.
     pub reference: Option<String>,
 }
 
@@ -39,11 +39,11 @@ pub async fn each_entry_row(
         let decoded = found.into_iter().map(|(at, stored)| decode(shard, at, &stored));
         let mut entries = decoded.collect::<Result<Vec<_>>>()?;
         entries.retain(|entry| super::is_exported(settled, entry));
-        // A refund's entry lacks the reference, and the sale may be older than the period. The order's record has the
+        // A later entry lacks the order's reference, and the sale may be older than the period. The order's record has the
         // reference, which never changes once the order is paid.
-        let refunded = entries.iter().filter_map(|entry| refunded_card_order(entry.posting()?));
+        let orders = entries.iter().filter_map(|entry| order_with_reference(entry.posting()?));
         let mut references = BTreeMap::new();
-        let wanted = refunded.map(|name| Ok((name.customer.clone(), Ref::of(&name))));
+        let wanted = orders.map(|name| Ok((name.customer.clone(), Ref::of(&name))));
         lookups::each_record(cluster, shard, wanted, |order| {
             references.extend(order.reference.map(|reference| (Ref::of(&order.name), reference)));
         })
@@ -55,11 +55,12 @@ pub async fn each_entry_row(
     Ok(())
 }
 
-/// The posting's order, if the posting is a refund or its void, and the order was paid through a provider.
-fn refunded_card_order(posting: &Posting) -> Option<OrderName> {
+/// The posting's order, if the posting is about its money after the sale, and the order can have a reference.
+fn order_with_reference(posting: &Posting) -> Option<OrderName> {
+    use OrderEvent::*;
     let Change::Decided(decision) = &posting.change else { return None };
-    (matches!(decision.event, OrderEvent::Refunded(_) | OrderEvent::RefundVoided(_))
-        && decision.payment == Some(Payment::External))
+    (matches!(decision.event, Refunded(_) | RefundVoided(_) | RefundFailed(_) | PaymentRecorded(_))
+        && decision.payment != Some(Payment::Wallet))
     .then(|| OrderName { customer: UserId(posting.account.clone()), id: decision.order.clone() })
 }
 
@@ -79,12 +80,11 @@ fn tax_and_reference(
         return Some((order.tax(), order.reference.clone()));
     }
     let Change::Decided(decision) = &posting.change else { return None };
+    let stored = || order_with_reference(posting).and_then(|name| references.get(&Ref::of(&name)).cloned());
     Some(match &decision.event {
         Captured { reference, .. } => (decision.tax, reference.clone()),
-        Refunded(refund) | RefundVoided(refund) => (
-            refund.tax,
-            refunded_card_order(posting).and_then(|name| references.get(&Ref::of(&name)).cloned()),
-        ),
+        Refunded(refund) | RefundVoided(refund) => (refund.tax, stored()),
+        RefundFailed(_) | PaymentRecorded(_) => (Money::ZERO, stored()),
         Released | Expired | Extended(_) | Replaced { .. } => (decision.tax, None),
         Shipped(_) | ShipmentVoided(_) | ShipmentTracked(_) => (decision.tax, None),
     })

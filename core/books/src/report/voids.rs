@@ -37,7 +37,7 @@ impl Voids {
             let sums = self.refunds.entry(decision.currency).or_default();
             sums.count += 1;
             sums.amount = sums.amount.plus(refund.amount.into());
-            sums.external = sums.external.plus(refund.amount.saturating_sub(decision.debit()).into());
+            sums.external = sums.external.plus(refund.parts(decision.payment).through_provider().into());
             sums.tax = sums.tax.plus(refund.tax.into());
         } else if let OrderEvent::ShipmentVoided(shipment) = &decision.event {
             self.shipments += 1;

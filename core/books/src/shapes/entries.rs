@@ -2,11 +2,12 @@
 
 use super::{AccountName, Listing, TaxByRate, time};
 use crate::taxes::Turnover;
+use kassa_contract::debts::Parts;
 use kassa_contract::event::EventKind;
 use kassa_contract::items::is_location;
 use kassa_contract::ledger::{AccountId, Balance};
-use kassa_contract::money::Money;
-use kassa_contract::orders::{OrderName, OrderState, Payment, Ref, Refund};
+use kassa_contract::money::{Money, SignedMoney};
+use kassa_contract::orders::{OrderName, OrderState, RecordedPayment, Ref, Refund, Via};
 use kassa_contract::request::UserId;
 use kassa_contract::v1::Adjusted;
 use kassa_protocols::ids::Module;
@@ -40,7 +41,8 @@ pub struct Entry {
     /// The price in the unnamed currency. Only an item's entry has a price.
     #[schema(required, format = "money")]
     pub price: Option<String>,
-    /// The total of the order or cart, or the sum refunded or voided. Only a customer's entry has an amount.
+    /// The total of the order or cart, the sum refunded, voided or failed, or a payment's amount with its sign. Only a
+    /// customer's entry has an amount.
     #[schema(required, format = "money")]
     pub amount: Option<String>,
     #[schema(required)]
@@ -54,7 +56,7 @@ pub struct Entry {
     /// The id of an adjustment.
     #[schema(required)]
     pub adjustment: Option<String>,
-    /// For an adjustment, a refund or a void, this is the reason that the client gave. For a newly opened account, it says
+    /// For an adjustment, a refund, a void, a failure or a payment, this is the reason that the client gave. For a newly opened account, it says
     /// why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was loaded: `items`,
     /// `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`.
     #[schema(required)]
@@ -70,13 +72,14 @@ pub struct Entry {
     /// The wallet's money in `currency` after the change.
     #[schema(format = "money")]
     pub currency_balance: Option<String>,
-    /// The order's total, or the sum refunded, in `currency`.
+    /// What `amount` would be, in `currency`.
     #[schema(format = "money")]
     pub currency_amount: Option<String>,
-    /// The wallet's part of the order's total or of the refund, in the order's currency.
+    /// The wallet's part of the order's total, of the refund or of the payment, in the order's currency.
     #[schema(format = "money")]
     pub wallet_amount: Option<String>,
-    /// The provider's part of the order's total or of the refund, in the order's currency.
+    /// The provider's part of the order's total, of the refund or of the payment, in the order's currency. For
+    /// `order.refund_failed`: what the provider has not paid.
     #[schema(format = "money")]
     pub external_amount: Option<String>,
     /// The id of a shipment.
@@ -88,7 +91,7 @@ pub struct Entry {
     pub replaced_by: Option<String>,
     /// For `item.changed`: the item's new settings.
     pub item: Option<Listing>,
-    /// The name of the token that made a refund, a shipment, a correction, an adjustment or a change of an item.
+    /// The name of the token that made a refund, a shipment, a payment, a correction, an adjustment or a change of an item.
     pub actor: Option<String>,
     /// The part of a refund that the provider had already given back, in the order's currency. It is not in `external_amount`.
     #[schema(format = "money")]
@@ -101,6 +104,18 @@ pub struct Entry {
     pub taxes: Option<Vec<TaxByRate>>,
     /// For a sale, a refund or a refund's void: the order's `tax_region`.
     pub tax_region: Option<String>,
+    /// The part of a refund, or of a voided one, that only lowered the order's `outstanding`. It is in the order's currency.
+    #[schema(format = "money")]
+    pub offset_amount: Option<String>,
+    /// The change of the order's `outstanding`, in the order's currency. Each of a customer's entries about an order has it.
+    #[schema(format = "money")]
+    pub outstanding_delta: Option<String>,
+    /// The id of a payment.
+    pub payment: Option<String>,
+    /// For a payment: `provider`, `wallet` or `other`.
+    pub via: Option<&'static str>,
+    /// For a payment: the provider's or the bank's id of it.
+    pub payment_reference: Option<String>,
 }
 
 impl Entry {
@@ -193,7 +208,8 @@ impl Entry {
             Change::Placed(order) => {
                 entry.order = Some(OrderVersion::new(&order.name, order.version));
                 entry.expires_at = order.expires_at.map(time);
-                entry.show_amount(order.total, order.wallet_amount());
+                entry.show_sale(order.total, order.parts());
+                entry.outstanding_delta = Some(order.outstanding().to_string());
                 match order.state {
                     OrderState::Held => EventKind::OrderHeld,
                     OrderState::Paid => EventKind::OrderPaid,
@@ -215,21 +231,20 @@ impl Entry {
     fn show_decision(&mut self, customer: &AccountId, decision: &ledger::Decision) -> EventKind {
         let name = OrderName { customer: UserId(customer.clone()), id: decision.order.clone() };
         self.order = Some(OrderVersion::new(&name, decision.version));
-        let is_wallet_order = decision.payment == Some(Payment::Wallet);
-        self.show_amount(decision.total, if is_wallet_order { decision.total } else { decision.wallet_part });
+        self.show_sale(decision.total, decision.parts());
+        self.outstanding_delta = Some(decision.outstanding_delta().to_string());
         match &decision.event {
             OrderEvent::Captured { .. } => EventKind::OrderPaid,
             OrderEvent::Released => EventKind::OrderReleased,
             OrderEvent::Expired => EventKind::OrderExpired,
             OrderEvent::Refunded(it) => {
-                self.show_refund(it, decision.credit());
+                self.show_refund(it, it.parts(decision.payment));
                 self.reason = Some(it.reason.clone());
-                // A refund with a `wallet_part` gets its own kind of event. A client written for kassa 0.2.0 reacts to
-                // `order.refunded` by paying the whole amount back through the payment provider, so the customer would get
-                // the wallet's part twice. The same goes for a settled refund.
+                // A program may react to `order.refunded` by paying the whole amount back through the provider. So a
+                // refund gets another kind if a part of it is settled, offset, or paid to the wallet instead.
                 if it.settled {
                     EventKind::OrderRefundSettled
-                } else if it.wallet_part > Money::ZERO {
+                } else if it.wallet_part.max(it.offset) > Money::ZERO {
                     EventKind::OrderCredited
                 } else {
                     EventKind::OrderRefunded
@@ -248,7 +263,7 @@ impl Entry {
                 EventKind::OrderShipped
             }
             OrderEvent::RefundVoided(refund) => {
-                self.show_refund(refund, decision.debit());
+                self.show_refund(refund, refund.parts(decision.payment));
                 self.reason = refund.voided.as_ref().map(|void| void.reason.clone());
                 EventKind::OrderRefundVoided
             }
@@ -262,24 +277,45 @@ impl Entry {
                 self.shipment_reference = shipment.current_reference().cloned();
                 EventKind::OrderShipmentTracked
             }
+            OrderEvent::RefundFailed(refund) => {
+                let failed = refund.parts_as_made(decision.payment).external.into();
+                self.show_amount(failed, SignedMoney::ZERO, failed);
+                self.refund = Some(refund.id.to_string());
+                self.reason = refund.failed.as_ref().map(|failure| failure.reason.clone());
+                EventKind::OrderRefundFailed
+            }
+            OrderEvent::PaymentRecorded(payment) => {
+                self.show_payment(payment);
+                EventKind::OrderPaymentRecorded
+            }
         }
     }
 
-    fn show_refund(&mut self, refund: &Refund, wallet_part: Money) {
+    fn show_sale(&mut self, total: Money, parts: Parts) {
+        self.show_amount(total.into(), parts.wallet.into(), parts.external.into());
+    }
+
+    fn show_refund(&mut self, refund: &Refund, parts: Parts) {
         (self.refund, self.refund_reference) = (Some(refund.id.to_string()), refund.reference.clone());
-        self.show_amount(refund.amount, wallet_part);
-        if refund.settled {
-            self.settled_amount = self.external_amount.replace(Money::ZERO.to_string());
-        }
+        self.show_amount(refund.amount.into(), parts.wallet.into(), parts.external.into());
+        self.settled_amount = Some(parts.settled.to_string());
+        self.offset_amount = Some(parts.unpaid.to_string());
     }
 
-    /// Fills in the amount of an order or a refund, and how the wallet and the provider share that amount.
-    fn show_amount(&mut self, amount: Money, wallet_part: Money) {
-        self.amount = Some(if self.currency.is_some() { Money::ZERO } else { amount }.to_string());
+    fn show_payment(&mut self, payment: &RecordedPayment) {
+        self.show_amount(payment.amount, payment.amount_via(Via::Wallet), payment.amount_via(Via::Provider));
+        (self.payment, self.via) = (Some(payment.id.to_string()), Some(payment.via.into()));
+        (self.reason, self.payment_reference) = (Some(payment.reason.clone()), payment.reference.clone());
+    }
+
+    /// Fills in the entry's amount, and the wallet's and the provider's parts of it.
+    fn show_amount(&mut self, amount: SignedMoney, wallet: SignedMoney, external: SignedMoney) {
+        self.amount = Some(if self.currency.is_some() { SignedMoney::ZERO } else { amount }.to_string());
         self.currency_amount = self.currency.as_ref().map(|_| amount.to_string());
-        self.wallet_amount = Some(wallet_part.to_string());
-        self.external_amount = Some(amount.saturating_sub(wallet_part).to_string());
+        self.wallet_amount = Some(wallet.to_string());
+        self.external_amount = Some(external.to_string());
         self.settled_amount = Some(Money::ZERO.to_string());
+        self.offset_amount = Some(Money::ZERO.to_string());
     }
 
     /// Fills in the fields of a stock entry that carries out a decision, and returns the entry's kind.

@@ -1,6 +1,6 @@
-//! Orders, with their lines, refunds and shipments.
+//! Orders, with their lines, refunds, shipments and payments.
 
-use super::{Decimal, TaxByRate, time};
+use super::{Decimal, SignedDecimal, TaxByRate, time};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{self, Progress, Ref};
 use serde::Serialize;
@@ -16,15 +16,15 @@ pub struct Order {
     pub r#ref: Option<String>,
     pub customer: String,
     pub id: String,
-    /// `held`, `paid`, `released` or `expired`. Refunds and shipments leave an order `paid`.
+    /// `held`, `paid`, `released` or `expired`. An invoice is `paid` at once, and refunds, shipments and payments leave an order `paid`.
     pub state: &'static str,
     /// The order's version, which grows by one with each change.
     pub version: u64,
-    /// How the order is paid: `wallet` or `external`. It is `null` if the order's id was released before any purchase with
+    /// How the order is paid: `wallet`, `external` or `invoice`. It is `null` if the order's id was released before any purchase with
     /// that id arrived.
     #[schema(required)]
     pub payment: Option<&'static str>,
-    /// The provider's id of the payment.
+    /// The provider's id of the payment, or the shop's id of the invoice.
     #[schema(required)]
     pub reference: Option<String>,
     pub lines: Vec<OrderLine>,
@@ -73,6 +73,33 @@ pub struct Order {
     pub taxes: Vec<TaxByRate>,
     /// The shop's label by which reports group the tax.
     pub tax_region: Option<String>,
+    /// The total, less the refunds, less the money that the shop holds for the order. Above 0 the customer owes it, and below 0
+    /// the shop does.
+    #[schema(value_type = String, format = "money")]
+    pub outstanding: SignedDecimal,
+    /// When the invoice has to be paid.
+    #[schema(format = DateTime)]
+    pub due_at: Option<String>,
+    /// The money that has moved since the sale, apart from refunds, oldest first.
+    pub payments: Vec<OrderPayment>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct OrderPayment {
+    pub id: String,
+    /// Positive if the money came to the shop, and negative if it went to the customer.
+    #[schema(format = "money")]
+    pub amount: String,
+    /// `provider`, `wallet` or `other`.
+    pub via: &'static str,
+    pub reason: String,
+    /// The provider's or the bank's id of the payment.
+    #[schema(required)]
+    pub reference: Option<String>,
+    #[schema(format = DateTime)]
+    pub time: String,
+    /// How many of the order's `refunds` came before the payment.
+    pub refunds_before: usize,
 }
 
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -133,6 +160,23 @@ pub struct Refund {
     /// The parts of `amount` and `tax` at each rate that has a part, from the highest rate down. It is empty for an order
     /// without rates, and after a void.
     pub taxes: Vec<TaxByRate>,
+    /// The part of `amount` that only lowers the order's `outstanding`. It includes what the provider has failed to pay.
+    #[schema(value_type = String, format = "money")]
+    pub offset_amount: Decimal,
+    pub failed: Option<RefundFailure>,
+}
+
+/// The provider will never pay its part of the refund. That part has moved from `external_amount` to `offset_amount`.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RefundFailure {
+    #[schema(format = DateTime)]
+    pub time: String,
+    pub reason: String,
+    /// The refund's former `external_amount`.
+    #[schema(format = "money")]
+    pub amount: String,
+    /// How many of the order's `refunds` came before the failure, this one included.
+    pub refunds_before: usize,
 }
 
 /// The void of a refund. The refund itself then shows amounts of 0, and its units stay refunded.
@@ -199,7 +243,7 @@ impl From<orders::Order> for Order {
         let totals = order.line_totals();
         let taxes = TaxByRate::list(&order.taxes_of(&totals));
         let lines = order.lines.iter().zip(totals).zip(order.progress());
-        let created_at = time(order.created_at);
+        let (created_at, parts) = (time(order.created_at), order.parts());
         Self {
             r#ref: Some(Ref::of(&order.name).to_string()),
             state: order.state.into(),
@@ -219,11 +263,14 @@ impl From<orders::Order> for Order {
             currency: order.currency.map(|currency| currency.to_string()),
             tax: Decimal(order.tax()),
             tax_included: order.tax_included,
-            wallet_amount: Decimal(order.wallet_amount()),
-            external_amount: Decimal(order.external_amount()),
+            wallet_amount: Decimal(parts.wallet),
+            external_amount: Decimal(parts.external),
+            outstanding: SignedDecimal(order.outstanding()),
+            due_at: order.due_at.map(time),
             ship: order.ship,
             fulfilment: order.fulfilment().map(Into::into),
             voided_shipments: order.shipments.iter().filter_map(VoidedShipment::new).collect(),
+            payments: order.payments.into_iter().map(OrderPayment::from).collect(),
             shipments: order
                 .shipments
                 .into_iter()
@@ -270,7 +317,7 @@ impl Refund {
     fn new(order: &orders::Order, refund: &orders::Refund) -> Self {
         let line = |(line, orders::Returned { quantity, restock })| RefundedLine { line, quantity, restock };
         let unless_voided = |amount| Decimal(if refund.voided.is_some() { Money::ZERO } else { amount });
-        let settled = refund.settled_amount();
+        let parts = refund.parts(order.payment);
         Self {
             id: refund.id.to_string(),
             amount: unless_voided(refund.amount).to_string(),
@@ -278,10 +325,10 @@ impl Refund {
             time: time(refund.time),
             lines: refund.lines.iter().copied().map(line).collect(),
             tax: unless_voided(refund.tax),
-            wallet_amount: unless_voided(order.refunded_to_wallet(refund)),
-            external_amount: unless_voided(order.refunded_externally(refund).saturating_sub(settled)),
+            wallet_amount: unless_voided(parts.wallet),
+            external_amount: unless_voided(parts.external),
             unshipped: refund.unshipped,
-            settled_amount: unless_voided(settled),
+            settled_amount: unless_voided(parts.settled),
             reference: refund.reference.clone(),
             voided: refund.voided.as_ref().map(|void| RefundVoid {
                 time: time(void.time),
@@ -291,6 +338,27 @@ impl Refund {
                 taxes: TaxByRate::list(&refund.taxes),
             }),
             taxes: TaxByRate::list(if refund.voided.is_some() { &[] } else { &refund.taxes }),
+            offset_amount: unless_voided(parts.unpaid),
+            failed: refund.failed.as_ref().map(|failure| RefundFailure {
+                time: time(failure.time),
+                reason: failure.reason.clone(),
+                amount: refund.parts_as_made(order.payment).external.to_string(),
+                refunds_before: failure.refunds_before,
+            }),
+        }
+    }
+}
+
+impl From<orders::RecordedPayment> for OrderPayment {
+    fn from(payment: orders::RecordedPayment) -> Self {
+        Self {
+            id: payment.id.into(),
+            amount: payment.amount.to_string(),
+            via: payment.via.into(),
+            reason: payment.reason,
+            reference: payment.reference,
+            time: time(payment.time),
+            refunds_before: payment.refunds_before,
         }
     }
 }

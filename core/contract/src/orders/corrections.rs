@@ -1,7 +1,8 @@
 //! Corrections of an order's refunds and shipments. A correction erases nothing: the original keeps its fields, and gains a
-//! [`Void`] or a [`Tracking`].
+//! [`Void`], a [`Failure`] or a [`Tracking`].
 
 use super::{Actor, Order, Refund, Shipment};
+use crate::level::Level;
 use crate::time::LedgerTime;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
@@ -24,6 +25,19 @@ pub enum Correction {
     VoidShipment { reason: String },
     /// Gives a tracking number to a shipment that has none.
     Track { reference: String },
+    /// The provider will never pay its part of a refund, so the shop owes that part.
+    FailRefund { reason: String },
+}
+
+impl Correction {
+    /// The lowest cluster level at which all pods understand the correction.
+    #[must_use]
+    pub const fn level(&self) -> Level {
+        match self {
+            Self::VoidRefund { .. } | Self::VoidShipment { .. } | Self::Track { .. } => Level::CORRECTIONS,
+            Self::FailRefund { .. } => Level::DEBTS,
+        }
+    }
 }
 
 /// When and why a refund or a shipment was taken back.
@@ -32,6 +46,17 @@ pub struct Void {
     pub time: LedgerTime,
     /// The order's version after the void.
     pub version: u64,
+    pub reason: String,
+}
+
+/// When and why the provider's part of a refund was given up.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Failure {
+    pub time: LedgerTime,
+    /// The order's version after the failure.
+    pub version: u64,
+    /// How many refunds the order had before the failure, voided ones and the failed one included.
+    pub refunds_before: usize,
     pub reason: String,
 }
 
@@ -69,10 +94,12 @@ impl Order {
         self.shipments.iter().filter(|shipment| shipment.voided.is_none())
     }
 
-    /// The number of voids and late tracking numbers. Each has raised the order's version by 1.
+    /// The number of voids, failures and late tracking numbers. Each has raised the order's version by 1.
     #[must_use]
     pub fn correction_count(&self) -> usize {
-        self.voids().count() + self.shipments.iter().filter(|shipment| shipment.tracking.is_some()).count()
+        let failures = self.refunds.iter().filter(|refund| refund.failed.is_some()).count();
+        let trackings = self.shipments.iter().filter(|shipment| shipment.tracking.is_some()).count();
+        self.voids().count() + failures + trackings
     }
 
     pub(super) fn voids(&self) -> impl Iterator<Item = &Void> {
@@ -85,10 +112,10 @@ impl Order {
     pub fn undo_correction(&mut self) -> bool {
         let version = self.version;
         let undo_void = |void: &mut Option<Void>| void.take_if(|it| it.version == version).is_some();
-        self.refunds.iter_mut().any(|refund| undo_void(&mut refund.voided))
-            || self.shipments.iter_mut().any(|shipment| {
-                undo_void(&mut shipment.voided)
-                    || shipment.tracking.take_if(|it| it.version == version).is_some()
-            })
+        self.refunds.iter_mut().any(|refund| {
+            undo_void(&mut refund.voided) || refund.failed.take_if(|it| it.version == version).is_some()
+        }) || self.shipments.iter_mut().any(|shipment| {
+            undo_void(&mut shipment.voided) || shipment.tracking.take_if(|it| it.version == version).is_some()
+        })
     }
 }

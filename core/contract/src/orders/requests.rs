@@ -1,12 +1,15 @@
 //! What a purchase, a refund and a shipment ask for.
 
-use super::{Actor, Fingerprint, Metadata, OrderName, RefundId, ShipmentId, UnitsByAccount, sum_by_account};
+use super::{
+    Actor, Fingerprint, Metadata, OrderName, Payment, RefundId, ShipmentId, UnitsByAccount, sum_by_account,
+};
 use crate::currency::Currency;
 use crate::extensible;
 use crate::ids::{ItemId, OrderId};
 use crate::items::LocationId;
 use crate::money::Money;
 use crate::taxes::{AskedPart, TaxRate, TaxRegion};
+use crate::time::LedgerTime;
 use serde::{Deserialize, Serialize};
 
 extensible! {
@@ -27,7 +30,7 @@ extensible! {
         /// Whether paid units stay on hand until they are shipped.
         pub ship: bool,
         pub metadata: Metadata,
-        /// The part of the total that the wallet pays, if an outside provider takes the rest.
+        /// The part of the total that the wallet pays, if an outside provider takes the rest or the rest is invoiced.
         pub wallet_part: Money,
         /// An unpaid order of the same customer, whose held units this purchase takes over.
         pub replaces: Option<OrderId>,
@@ -76,6 +79,19 @@ pub enum Terms {
     External { reference: Option<String> },
     /// The units are held for `seconds`, while the customer pays through an outside provider.
     Hold { seconds: u32 },
+    /// The sale counts at once, and the customer owes what the wallet does not pay. Occurs only from cluster level 7 on.
+    Invoice { reference: Option<String>, due_at: Option<LedgerTime> },
+}
+
+impl Terms {
+    #[must_use]
+    pub const fn payment(&self) -> Payment {
+        match self {
+            Self::Wallet => Payment::Wallet,
+            Self::External { .. } | Self::Hold { .. } => Payment::External,
+            Self::Invoice { .. } => Payment::Invoice,
+        }
+    }
 }
 
 impl Purchase {
@@ -120,7 +136,7 @@ extensible! {
         pub tax: Option<Money>,
         /// Cancels units that have not been shipped. Without `lines`, all such units are cancelled.
         pub unshipped: bool,
-        /// Pays the whole refund into the customer's wallet, even if the order was paid through an outside provider.
+        /// Pays all that is not offset into the customer's wallet, even if the order was paid through an outside provider.
         pub to_wallet: bool,
     }
     #[since(CORRECTIONS)]

@@ -211,7 +211,7 @@ impl Change {
             }
             Self::Moved { cause, units, .. } => cause.kind.signs().0 * i128::from(*units),
             Self::Placed(order) => -order.wallet_amount().to_units(),
-            Self::Decided(decision) => decision.credit().to_units() - decision.debit().to_units(),
+            Self::Decided(decision) => decision.wallet_delta().0,
             Self::Cart(CartEvent::PaidBefore, ..) | Self::Repriced | Self::Listed(_) => 0,
         }
     }
@@ -268,6 +268,7 @@ impl Change {
                 OrderEvent::Refunded(it) => refund(it.amount),
                 OrderEvent::Released | OrderEvent::Expired | OrderEvent::Replaced { .. } => Sales::default(),
                 OrderEvent::Extended(_) | OrderEvent::Shipped(_) => Sales::default(),
+                OrderEvent::PaymentRecorded(_) | OrderEvent::RefundFailed(_) => Sales::default(),
                 OrderEvent::RefundVoided(_)
                 | OrderEvent::ShipmentVoided(_)
                 | OrderEvent::ShipmentTracked(_) => Sales::default(),

@@ -4,6 +4,7 @@ use super::entry::{Body, Change, Entry};
 use super::moves::MoveKind;
 use super::orders::OrderEvent;
 use kassa_contract::level::Level;
+use kassa_contract::orders::Payment;
 
 impl Entry {
     /// The lowest level at which a cluster writes this entry.
@@ -24,7 +25,10 @@ fn of_change(change: &Change) -> Level {
         UnitsAdded(_) | UnitsTaken(_) | FundsAdded(_) | FundsTaken(_) => Level::LEDGER,
         Adjusted(adjustment) => adjustment.own_level(),
         Placed(order) => order.level(),
-        Decided(decision) => decision.own_level().max(of_event(&decision.event)),
+        Decided(decision) => {
+            let of_payment = decision.payment.map(Payment::level).unwrap_or_default();
+            decision.own_level().max(of_event(&decision.event)).max(of_payment)
+        }
         Moved { cause, .. } => of_move(&cause.kind),
         Listed(listing) => listing.own_level().max(Level::COMMERCE),
         Transferred(_) => Level::COMMERCE,
@@ -39,6 +43,7 @@ fn of_event(event: &OrderEvent) -> Level {
         Extended(_) | Replaced { .. } | Shipped(_) => Level::COMMERCE,
         RefundVoided(refund) => refund.own_level().max(Level::CORRECTIONS),
         ShipmentVoided(_) | ShipmentTracked(_) => Level::CORRECTIONS,
+        PaymentRecorded(_) | RefundFailed(_) => Level::DEBTS,
     }
 }
 

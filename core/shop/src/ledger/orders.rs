@@ -5,10 +5,13 @@
 
 use super::moves::{Move, MoveKind, Moves};
 use kassa_contract::currency::Currency;
+use kassa_contract::debts::Parts;
 use kassa_contract::extensible;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::money::Money;
-use kassa_contract::orders::{Order, OrderState, Payment, Refund, Shipment, UnitsByAccount};
+use kassa_contract::money::{Money, SignedMoney};
+use kassa_contract::orders::{
+    Order, OrderState, Payment, RecordedPayment, Refund, Shipment, UnitsByAccount, Via,
+};
 use kassa_contract::request::OrderId;
 use kassa_contract::taxes::{RatePart, TaxRegion};
 use serde::{Deserialize, Serialize};
@@ -67,6 +70,10 @@ pub enum OrderEvent {
     RefundVoided(Refund),
     ShipmentVoided(Shipment),
     ShipmentTracked(Shipment),
+    /// This variant and the next occur only from cluster level 7 on.
+    PaymentRecorded(RecordedPayment),
+    /// Has the whole refund, as it is after the failure.
+    RefundFailed(Refund),
 }
 
 impl Decision {
@@ -144,6 +151,16 @@ impl Decision {
                 }
                 Vec::new()
             }
+            OrderEvent::RefundFailed(Refund { id, failed, .. }) => {
+                if let Some(refund) = order.refunds.iter_mut().find(|it| it.id == *id) {
+                    refund.failed.clone_from(failed);
+                }
+                Vec::new()
+            }
+            OrderEvent::PaymentRecorded(payment) => {
+                order.payments.push(payment.clone());
+                Vec::new()
+            }
             OrderEvent::ShipmentVoided(Shipment { id, lines, voided, .. }) => {
                 if let Some(shipment) = order.shipments.iter_mut().find(|it| it.id == *id) {
                     shipment.voided.clone_from(voided);
@@ -161,30 +178,37 @@ impl Decision {
         moves.into_iter().map(|(kind, units)| (cause(kind), units)).collect()
     }
 
-    /// The money that the decision gives back to the wallet, in the order's currency.
+    /// The parts of the order's total.
     #[must_use]
-    pub fn credit(&self) -> Money {
+    pub fn parts(&self) -> Parts {
+        Parts::of_sale(self.payment, self.total, self.wallet_part)
+    }
+
+    /// By how much the decision changes the wallet, in the order's currency.
+    #[must_use]
+    pub fn wallet_delta(&self) -> SignedMoney {
+        use OrderEvent::*;
         match &self.event {
-            OrderEvent::Refunded(refund) => self.wallet_part_of(refund),
-            OrderEvent::Released | OrderEvent::Expired | OrderEvent::Replaced { .. } => self.wallet_part,
-            OrderEvent::Captured { .. } | OrderEvent::Extended(_) | OrderEvent::Shipped(_) => Money::ZERO,
-            OrderEvent::RefundVoided(_) | OrderEvent::ShipmentVoided(_) | OrderEvent::ShipmentTracked(_) => {
-                Money::ZERO
-            }
+            Refunded(refund) => refund.parts(self.payment).wallet.into(),
+            RefundVoided(refund) => SignedMoney::ZERO - refund.parts(self.payment).wallet,
+            Released | Expired | Replaced { .. } => self.wallet_part.into(),
+            PaymentRecorded(payment) => -payment.amount_via(Via::Wallet),
+            Captured { .. } | Extended(_) | RefundFailed(_) => SignedMoney::ZERO,
+            Shipped(_) | ShipmentVoided(_) | ShipmentTracked(_) => SignedMoney::ZERO,
         }
     }
 
-    /// The money that the decision takes from the wallet, in the order's currency.
+    /// By how much the decision changes what is [outstanding](Order::outstanding).
     #[must_use]
-    pub fn debit(&self) -> Money {
-        if let OrderEvent::RefundVoided(refund) = &self.event {
-            self.wallet_part_of(refund)
-        } else {
-            Money::ZERO
+    pub fn outstanding_delta(&self) -> SignedMoney {
+        use OrderEvent::*;
+        match &self.event {
+            Refunded(refund) => SignedMoney::ZERO - refund.offset,
+            RefundVoided(refund) => refund.parts(self.payment).unpaid.into(),
+            RefundFailed(refund) => SignedMoney::ZERO - refund.parts_as_made(self.payment).external,
+            PaymentRecorded(payment) => -payment.amount,
+            Captured { .. } | Released | Expired | Replaced { .. } | Extended(_) => SignedMoney::ZERO,
+            Shipped(_) | ShipmentVoided(_) | ShipmentTracked(_) => SignedMoney::ZERO,
         }
-    }
-
-    fn wallet_part_of(&self, refund: &Refund) -> Money {
-        if self.payment == Some(Payment::Wallet) { refund.amount } else { refund.wallet_part }
     }
 }

@@ -83,6 +83,7 @@ impl Ledger {
             | LedgerOp::Index { .. }
             | LedgerOp::Sales(_)
             | LedgerOp::Voids(_)
+            | LedgerOp::Days(_)
             | LedgerOp::IndexBefore { .. } => LedgerAnswer::Orders { orders: Vec::new(), next: None },
             LedgerOp::Records { table, after, limit } => list_records(view, *table, after, *limit),
             LedgerOp::Carts { .. } => LedgerAnswer::Records { records: Vec::new(), next: None },
@@ -143,6 +144,7 @@ fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Byt
         | LedgerOp::Sales(_)
         | LedgerOp::Voids(_)
         | LedgerOp::IndexBefore { .. }
+        | LedgerOp::Days(_)
         | LedgerOp::Trim(_) => {
             unreachable!("{op:?} reads no pages")
         }

@@ -8,7 +8,9 @@ use crate::receipt::Receipt;
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Actor, Correction, CorrectionRequest, Locator, RefundRequest, ShipmentRequest};
+use kassa_contract::orders::{
+    Actor, Correction, CorrectionRequest, Locator, PaymentRequest, RefundRequest, ShipmentRequest,
+};
 use kassa_contract::request::UserId;
 use kassa_contract::v1::WalletAdjustment;
 use kassa_protocols::ids::{OpId, ShardNo, TxnId};
@@ -148,6 +150,11 @@ pub enum Command {
         order: Locator,
         request: Box<CorrectionRequest>,
     },
+    /// Logged only from cluster level 7 on.
+    RecordPayment {
+        order: Locator,
+        payment: Box<PaymentRequest>,
+    },
 }
 
 impl Command {
@@ -193,6 +200,7 @@ impl Command {
             | Self::RefundTaxedByLines { .. }
             | Self::Correct { .. }
             | Self::Track { .. }
+            | Self::RecordPayment { .. }
             | Self::Expire(_)
             | Self::Delivered { .. } => None,
             Self::PayOrder { order, .. }
@@ -218,6 +226,7 @@ impl Command {
         | Self::Ship { order, .. }
         | Self::Correct { order, .. }
         | Self::Track { order, .. }
+        | Self::RecordPayment { order, .. }
         | Self::Extend { order, .. } = self
         {
             Some(order)
@@ -252,6 +261,9 @@ impl Command {
             Self::Ship { order, shipment } => format!("shipment {} of order {}", shipment.id, order.to_ref()),
             Self::Correct { order, request } | Self::Track { order, request } => {
                 format!("correct {} of order {}", request.id, order.to_ref())
+            }
+            Self::RecordPayment { order, payment } => {
+                format!("payment {} of order {}", payment.id, order.to_ref())
             }
             Self::Extend { order, .. } => format!("extend order {}", order.to_ref()),
             Self::Expire(_) | Self::Delivered { .. } | Self::Trim(_) => return None,

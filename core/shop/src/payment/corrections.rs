@@ -1,11 +1,12 @@
-//! Voids of refunds and shipments, and late tracking numbers. Each happens at most once to its refund or shipment, and so needs
+//! Voids of refunds and shipments, failures of refunds, and late tracking numbers. Each happens at most once to its refund or shipment, and so needs
 //! no id of its own.
 
+use super::debts::fail_refund;
 use super::shipments::{check_standing, exceeds_limits};
 use super::{MayEndEarly, Payments, User, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::orders::{
-    Correction, CorrectionRequest, Locator, Order, Refund, Shipment, Tracking, Void,
+    Correction, CorrectionRequest, Failure, Locator, Order, Refund, Shipment, Tracking, Void,
 };
 use kassa_contract::request::Refusal;
 use kassa_contract::v1::Declined;
@@ -40,6 +41,11 @@ impl Payments {
             Correction::Track { reference } => {
                 track(order, asked, Tracking { time, version, reference }, empty)?
             }
+            Correction::FailRefund { reason } => fail_refund(
+                order,
+                asked,
+                Failure { time, version, refunds_before: order.refunds.len(), reason },
+            )?,
         };
         Ok(self.decide(view, &record, event))
     }

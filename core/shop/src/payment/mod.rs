@@ -11,7 +11,7 @@
 //!
 //! # Layout
 //! - `commands`, `queries` and `records`: what a shard logs, answers and stores.
-//! - `customers`, `purchases`, `holds`, `shipments`, `refunds` and `corrections`: the rules of `/v1`.
+//! - `customers`, `purchases`, `holds`, `shipments`, `refunds`, `corrections` and `debts`: the rules of `/v1`.
 //! - `orders`, `order_outcome`, `lines`, `wallet` and `claims`: what those rules share.
 //! - `index`: the indexes of orders, and the sums of sales.
 //! - `charge`, `repeats` and `prepared`: a cart's checkout, its retries, and the votes of the blocking commit.
@@ -22,6 +22,7 @@ mod claims;
 mod commands;
 mod corrections;
 mod customers;
+mod debts;
 mod holds;
 mod import;
 mod index;
@@ -522,6 +523,9 @@ impl Payments {
                 let is_track = matches!(command, Command::Track { .. });
                 let empty = if is_track { EmptyReference::Replaced } else { EmptyReference::Final };
                 self.acting_as(request.actor.as_ref(), |it| it.correct(view, order, request, empty))?
+            }
+            Command::RecordPayment { order, payment } => {
+                self.acting_as(payment.actor.as_ref(), |it| it.record_payment(view, order, payment))?
             }
             Command::Extend { order, until, now } => self.extend(view, order, *until, *now)?,
             Command::Upgrade => {

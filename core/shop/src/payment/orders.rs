@@ -1,7 +1,7 @@
 //! The orders of `/v1`. An order is one record in its customer's shard, whose log decides everything about it.
 //!
-//! [`super::purchases`] makes an order. [`super::holds`], [`super::shipments`], [`super::refunds`] and [`super::corrections`]
-//! make the later decisions, which reach stock through the outbox. This file saves their results.
+//! [`super::purchases`] makes an order. [`super::holds`], [`super::shipments`], [`super::refunds`], [`super::corrections`]
+//! and [`super::debts`] make the later decisions, which reach stock through the outbox. This file saves their results.
 
 use super::{Outcome, Payments, User, Users, claims};
 use crate::context::{PAGE_BYTES_MAX, View};
@@ -63,6 +63,10 @@ pub(super) fn check_version(order: &Order, wanted: Option<u64>) -> Result<(), De
     } else {
         Err(Declined::VersionMismatch(order.version))
     }
+}
+
+pub(super) fn check_paid(order: &Order) -> Result<(), Declined> {
+    if order.state == OrderState::Paid { Ok(()) } else { Err(Declined::NotPaid(order.state)) }
 }
 
 /// The outcome of a request that repeats an earlier decision.
@@ -159,8 +163,9 @@ impl Payments {
         let customer = &before.name.customer.0;
         let (user, wallet_before) = self.users.read(view, customer);
         let mut user = User::kept(user);
-        user.give(decision.currency, decision.credit());
-        user.take(decision.currency, decision.debit()).expect("the rule has checked the balance");
+        let delta = decision.wallet_delta();
+        user.give(decision.currency, delta.above_zero());
+        user.take(decision.currency, delta.below_zero()).expect("the rule has checked the balance");
         let change = Change::Decided(Box::new(decision));
         let chain = self.ledger.post_after::<Users>(view, customer, &wallet_before, &user, Some(change));
         self.save_order(view, Ref::of(&before.name), Some(before), after);

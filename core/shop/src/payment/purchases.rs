@@ -12,9 +12,7 @@ use crate::delivery::by_shard;
 use crate::ledger::{Accounts, Decision, Move, OrderEvent};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{
-    Line, Locator, Order, OrderState, Payment, Purchase, Ref, Terms, UnitsByAccount,
-};
+use kassa_contract::orders::{Line, Locator, Order, OrderState, Purchase, Ref, Terms, UnitsByAccount};
 use kassa_contract::pricing::bad_amount;
 use kassa_contract::request::{Answer, Refusal};
 use kassa_contract::v1::Declined;
@@ -183,7 +181,7 @@ impl Payments {
         });
         let mut order = Order {
             state: OrderState::Paid,
-            payment: Some(Payment::External),
+            payment: Some(purchase.terms.payment()),
             lines: lines.collect(),
             discount: purchase.discount,
             request: purchase.fingerprint(),
@@ -199,11 +197,14 @@ impl Payments {
             ..self.tombstone(&purchase.name)
         };
         match &purchase.terms {
-            Terms::Wallet => (order.payment, order.wallet_part) = (Some(Payment::Wallet), Money::ZERO),
+            Terms::Wallet => order.wallet_part = Money::ZERO,
             Terms::External { reference } => order.reference.clone_from(reference),
             Terms::Hold { seconds } => {
                 let until = LedgerTime(now.0.saturating_add(1_000 * u64::from(*seconds)));
                 (order.state, order.expires_at) = (OrderState::Held, Some(until));
+            }
+            Terms::Invoice { reference, due_at } => {
+                (order.reference, order.due_at) = (reference.clone(), *due_at)
             }
         }
         if !order.has_own_taxes {
@@ -211,6 +212,9 @@ impl Payments {
             order.lines.iter_mut().zip(taxes).for_each(|(line, tax)| line.tax = tax);
         }
         order.total = order.checked_total()?;
+        if let Terms::Invoice { .. } = purchase.terms {
+            order.check_total_for_debts()?;
+        }
         if let Some(expected) = purchase.expected_total.filter(|expected| *expected != order.total) {
             order.check_coins(expected).map_err(|why| bad_amount("/expected_total", why))?;
             return Err(Declined::TotalMismatch(order.total).into());

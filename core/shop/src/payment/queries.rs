@@ -66,6 +66,8 @@ impl Payments {
             return Read::Done(self.read_index_backwards(view, index, *before, *limit));
         } else if let LedgerOp::Voids(midnights) = op {
             return Read::Done(self.read_voids(view, midnights));
+        } else if let LedgerOp::Days(midnights) = op {
+            return Read::Done(self.read_days(view, midnights));
         } else if let LedgerOp::Sales(midnights) = op {
             return Read::Done(self.read_sales(view, midnights));
         } else if let LedgerOp::OrdersOf { customer, from, limit } = op

@@ -6,10 +6,10 @@ use super::lines::LineFinder;
 use super::wallet::Income;
 use super::{MayEndEarly, Payments, User, orders};
 use crate::ledger::OrderEvent;
+use kassa_contract::debts::Parts;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    LineName, Locator, Order, OrderState, Payment, REFUNDED_LINES_MAX, REFUNDS_MAX, Refund, RefundRequest,
-    Returned,
+    LineName, Locator, Order, Payment, REFUNDED_LINES_MAX, REFUNDS_MAX, Refund, RefundRequest, Returned,
 };
 use kassa_contract::pricing::bad_amount;
 use kassa_contract::request::Refusal;
@@ -44,9 +44,7 @@ impl Payments {
             Some(_) => return Err(Declined::IdReused.into()),
             None => orders::check_version(order, asked.if_version)?,
         }
-        if order.state != OrderState::Paid {
-            return Err(Declined::NotPaid(order.state).into());
-        }
+        orders::check_paid(order)?;
         if asked.unshipped && !order.ship {
             let why =
                 "nothing to cancel: the order was placed without `ship`, so its units left with the sale";
@@ -64,7 +62,7 @@ impl Payments {
         }
         let lines = refunded_lines(order, asked).map_err(|why| orders::declined(order, why))?;
         let (amount, tax, taxes) = money_of(order, &lines, asked, rule)?;
-        check_settlement(order, asked)?;
+        let parts = parts_of(order, amount, asked)?;
         let refund = Refund {
             id: asked.id.clone(),
             amount,
@@ -73,14 +71,16 @@ impl Payments {
             lines,
             request,
             tax,
-            wallet_part: wallet_part(order, amount, asked.to_wallet),
+            wallet_part: if order.payment == Some(Payment::Wallet) { Money::ZERO } else { parts.wallet },
             unshipped: asked.unshipped,
             settled: asked.settled,
             reference: asked.reference.clone(),
             voided: None,
             taxes,
+            offset: parts.unpaid,
+            failed: None,
         };
-        let (customer, credit) = (&order.name.customer, (order.currency, order.refunded_to_wallet(&refund)));
+        let (customer, credit) = (&order.name.customer, (order.currency, parts.wallet));
         User::kept(self.user(view, customer)).check_room(view, customer, credit, Income::Refund)?;
         Ok(self.decide(view, &record, OrderEvent::Refunded(refund)))
     }
@@ -199,23 +199,22 @@ fn amount_and_tax(
     Ok((amount, tax))
 }
 
-/// Checks that a settled refund records an amount which the provider can have given back.
-fn check_settlement(order: &Order, asked: &RefundRequest) -> Result<(), Refusal> {
-    let left = order.left_with_provider();
-    Err(match (asked.settled, asked.amount) {
+/// Who pays a new refund of `amount`. A settled refund must record an amount which the provider can have given back.
+fn parts_of(order: &Order, amount: Money, asked: &RefundRequest) -> Result<Parts, Refusal> {
+    match (asked.settled, asked.amount) {
         (false, _) if asked.reference.is_some() => {
-            bad_amount("/reference", "only a settled refund has a `reference`")
+            Err(bad_amount("/reference", "only a settled refund has a `reference`"))
         }
+        (false, _) => Ok(order.parts_of_new_refund(amount, asked.to_wallet)),
         (true, None) => {
-            bad_amount("/amount", "a settled refund needs the `amount` that the provider gave back")
+            Err(bad_amount("/amount", "a settled refund needs the `amount` that the provider gave back"))
         }
-        (true, _) if asked.to_wallet => bad_amount("/to", "a settled refund cannot go to the wallet"),
-        (true, Some(amount)) if amount > left => {
-            let why = format!("cannot settle {amount}: the provider has only {left} left to give back");
-            Declined::RefundExceedsOrder(why).into()
+        (true, _) if asked.to_wallet => Err(bad_amount("/to", "a settled refund cannot go to the wallet")),
+        (true, Some(_)) => {
+            order.check_settled_refund(amount, asked.reference.as_deref())?;
+            Ok(Parts { settled: amount, ..Parts::default() })
         }
-        _ => return Ok(()),
-    })
+    }
 }
 
 /// The tax of a refund whose request names an amount, but no tax.
@@ -227,14 +226,4 @@ fn default_tax(order: &Order, lines: &[(usize, Returned)], amount: Money, rule: 
             order.unrefunded().fit_tax(tax, amount)
         }
     }
-}
-
-/// The part of a refund that goes to the wallet, for an order that was paid through an outside provider.
-///
-/// Unless `to_wallet` is set, the provider pays back as much as it has taken, and the wallet gets only the rest.
-fn wallet_part(order: &Order, amount: Money, to_wallet: bool) -> Money {
-    if order.payment == Some(Payment::Wallet) {
-        return Money::ZERO;
-    }
-    if to_wallet { amount } else { amount.saturating_sub(order.left_with_provider()) }
 }

@@ -22,9 +22,7 @@ impl Payments {
             return Ok(orders::repeated(order));
         }
         orders::check_version(order, asked.if_version)?;
-        if order.state != OrderState::Paid {
-            return Err(Declined::NotPaid(order.state).into());
-        }
+        orders::check_paid(order)?;
         if !order.ship {
             let why = "nothing to ship: the order was placed without `ship`, so its units left with the sale";
             return Err(Declined::NothingToShip(why.to_owned()).into());

@@ -61,6 +61,7 @@ pub mod corrections;
 pub mod customers;
 pub mod items;
 pub mod orders;
+pub mod payments;
 pub mod purchases;
 
 pub trait Body: DeserializeOwned + ToSchema {
@@ -84,9 +85,16 @@ pub trait Body: DeserializeOwned + ToSchema {
         false
     }
 
+    /// Likewise for cluster level 7.
+    fn needs_level_7(&self) -> bool {
+        false
+    }
+
     /// The lowest cluster level that accepts the body.
     fn level(&self) -> Level {
-        if self.needs_level_6() {
+        if self.needs_level_7() {
+            Level::DEBTS
+        } else if self.needs_level_6() {
             Level::TAX_RATES
         } else if self.needs_level_4() {
             Level::CORRECTIONS

@@ -6,7 +6,7 @@ use kassa_books::shapes::{ledger_time, money_schema};
 use kassa_contract::items::LocationId;
 use kassa_contract::ledger::{AccountId, LedgerTime};
 use kassa_contract::money::{Money, MoneyError};
-use kassa_contract::orders::Payment;
+use kassa_contract::orders::{Payment, Via};
 use kassa_contract::request::{ItemId, UNITS_MAX};
 use kassa_contract::taxes::{REGION_BYTES_MAX, TaxRate, TaxRegion};
 use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
@@ -95,6 +95,8 @@ const UNITS: i64 = UNITS_MAX.cast_signed();
 const HOLD_SECONDS_MAX: i64 = kassa_contract::orders::HOLD_SECONDS_MAX as i64;
 const AMOUNT: &str = "an amount in quotes, such as \"7.25\"";
 const RATE: &str = "a percentage in quotes from \"0\" to \"100\", with up to four decimals, such as \"5.5\"";
+const PAYMENT: &str = "\"wallet\", \"external\" or \"invoice\"";
+const VIA: &str = "\"provider\", \"wallet\" or \"other\"";
 const TIME: &str = "a time with its zone, as in RFC 3339, such as \"2026-03-01T09:30:00Z\"";
 
 fields! {
@@ -106,8 +108,10 @@ fields! {
     Price(Money): Text { allowed: AMOUNT, parse: amount }, decimal("").examples(["7.25"]);
     /// An amount of money that may be negative, as a multiple of 10^-18.
     SignedAmount(i128): Text { allowed: AMOUNT, parse: signed_amount }, decimal("-?").examples(["7.25"]).description(Some("Money to add, or to take if it begins with a minus."));
-    PaidBy(Payment): Text { allowed: "\"wallet\" or \"external\"", parse: payment }, text().enum_values(Some(["wallet", "external"]))
-        .description(Some("`wallet` pays at once. `external` is an outside provider, and opens an unknown customer."));
+    PaidBy(Payment): Text { allowed: PAYMENT, parse: payment }, text().enum_values(Some(["wallet", "external", "invoice"]))
+        .description(Some("`wallet` pays at once, and `external` is an outside provider. With `invoice`, the sale counts at once, and the customer pays later. The last two open an unknown customer."));
+    PaidVia(Via): Text { allowed: VIA, parse: via }, text().enum_values(Some(["provider", "wallet", "other"]))
+        .description(Some("`provider` is for money that the provider has withdrawn or returned, as in a chargeback. With `wallet`, kassa moves store credit. `other` is for a bank transfer, or cash."));
     /// A location's id, or the empty text for the unnamed location.
     Location(LocationId): Text { allowed: "a location's id in quotes", parse: location }, text();
     Time(LedgerTime): Text { allowed: TIME, parse: time }, text().format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)));
@@ -171,8 +175,11 @@ fn note(text: &str) -> Result<String, String> {
 }
 
 fn payment(text: &str) -> Result<Payment, String> {
-    text.parse()
-        .map_err(|_| format!("\"{}\" is no way to pay: send \"wallet\" or \"external\"", shorten(text)))
+    text.parse().map_err(|_| format!("\"{}\" is no way to pay: send {PAYMENT}", shorten(text)))
+}
+
+fn via(text: &str) -> Result<Via, String> {
+    text.parse().map_err(|_| format!("money cannot go via \"{}\": send {VIA}", shorten(text)))
 }
 
 /// Accepts only plain decimals, so that a float which a client printed as `1e-7` is rejected.

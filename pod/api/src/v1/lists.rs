@@ -127,9 +127,9 @@ impl Read {
             }
             Self::SalesReport => {
                 let period = Period::parse(&text, jiff::Timestamp::now())?;
-                let may_have_voids = check_level(handle, Level::CORRECTIONS).is_ok();
-                Json(SalesReport::of(&pod_at(Level::COMMERCE)?, period, may_have_voids).await?)
-                    .into_response()
+                let pod = Pod::new(handle, SHARD_WAIT)?;
+                let level = check_level(handle, Level::COMMERCE)?.status.level;
+                Json(SalesReport::of(&pod, period, level).await?).into_response()
             }
             Self::Accounts(module) => {
                 let (query, pod) = prepare()?;

@@ -1,10 +1,11 @@
 //! The table of `/v1` routes, except for the lists. Each row adds a route to the server and an operation to the OpenAPI document.
 
 use super::answers::{self, CustomersPut, ItemsPut, OrdersPlaced, Rows};
-use super::bodies::corrections::{Tracking, Void};
+use super::bodies::corrections::{Failure, Tracking, Void};
 use super::bodies::customers::{CustomerRows, WalletAdjustment};
 use super::bodies::items::{ItemRows, NewPrice, StockAdjustment};
 use super::bodies::orders::{Capture, Extension, Refund, Shipment};
+use super::bodies::payments::Payment;
 use super::bodies::purchases::{Purchase, Purchases};
 use super::bodies::{Body, Bulk, NoFields};
 use super::lists::Taken;
@@ -127,9 +128,9 @@ impl Routes<'_> {
         self.write(Put, path!("/refunds/{refund}"), &format!("refund_order{by}"),
                 |it, body: Refund| Ok(V1Op::Refund(it.order(), body.check(it.last())?)))
             .gives::<Order>(
-                "Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.",
+                "Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset first.",
                 &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull, AlreadyShipped, NotShipped, TooManyCurrencies, VersionMismatch,
-                    AmountNeeded],
+                    AmountNeeded, ReferenceUsed],
             );
         self.write(Post, path!("/extend"), &format!("extend_order{by}"),
                 |it, body: Extension| Ok(V1Op::Extend(it.order(), body.expires_at.0)))
@@ -142,8 +143,21 @@ impl Routes<'_> {
         self.write(Post, path!("/refunds/{refund}/void"), &format!("void_refund{by}"),
                 |it, body: Void| Ok(V1Op::Correct(it.order(), body.of_refund(it.last()))))
             .gives::<Order>(
-                "Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally failed or reversed its part.",
+                "Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This recalls nothing from the provider.",
                 &[OrderNotFound, RefundNotFound, InsufficientCredit, VersionMismatch],
+            );
+        self.write(Post, path!("/refunds/{refund}/fail"), &format!("fail_refund{by}"),
+                |it, body: Failure| Ok(V1Op::Correct(it.order(), body.of_refund(it.last()))))
+            .gives::<Order>(
+                "Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that money.",
+                &[OrderNotFound, OrderNotPaid, RefundNotFound, NothingToFail, VersionMismatch],
+            );
+        self.write(Put, path!("/payments/{payment}"), &format!("record_payment{by}"),
+                |it, body: Payment| Ok(V1Op::RecordPayment(it.order(), body.check(it.last())?)))
+            .gives::<Order>(
+                "Record money that has moved for an order, such as the transfer for an invoice, or a chargeback.",
+                &[OrderNotFound, OrderNotPaid, IdReused, VersionMismatch, PaymentExceedsOrder, ReferenceUsed, OrderFull, InsufficientCredit,
+                    TooManyCurrencies],
             );
         self.write_as(Warehouse, Post, path!("/shipments/{shipment}/void"), &format!("void_shipment{by}"),
                 |it, body: Void| Ok(V1Op::Correct(it.order(), body.of_shipment(it.last()))))

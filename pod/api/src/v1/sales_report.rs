@@ -10,9 +10,10 @@ use kassa_books::sales;
 use kassa_books::shapes::ledger_time;
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::sales::{REPORT_DAYS_MAX, SalesByCurrency, SalesSums};
+use kassa_contract::level::Level;
+use kassa_contract::orders::Via;
+use kassa_contract::sales::{DaySums, MoneySum, REPORT_DAYS_MAX, SalesSums};
 use serde::Serialize;
-use std::collections::BTreeSet;
 use utoipa::ToSchema;
 use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 
@@ -20,30 +21,17 @@ pub const PARAMETERS: &[&str] = &["from", "to", "zone"];
 
 #[derive(Serialize, ToSchema)]
 pub struct SalesReport {
-    /// Sorted by day and currency. A day has rows only for the currencies with a sale, a refund or a void.
+    /// Sorted by day and currency. A day has rows only for the currencies with a sale, a refund, a void, a failure or a payment.
     data: Vec<SalesRow>,
     /// Whether orders from before cluster level 3 are missing, because they are still being indexed.
     truncated: bool,
 }
 
 impl SalesReport {
-    pub async fn of(
-        pod: &Pod,
-        Period { days, midnights }: Period,
-        may_have_voids: bool,
-    ) -> Result<Self, Problem> {
-        // Read the voids first, so that the report never has a void that is newer than its sums of refunds.
-        let voids = if may_have_voids {
-            sales::voids_by_day(pod, &midnights).await?.days
-        } else {
-            vec![SalesByCurrency::new(); days.len()]
-        };
-        let (sales, mut data) = (sales::by_day(pod, &midnights).await?, Vec::new());
-        for (day, (sold, voided)) in days.into_iter().zip(sales.days.iter().zip(&voids)) {
-            for currency in BTreeSet::from_iter(sold.keys().chain(voided.keys())) {
-                let [sums, voided] = [sold, voided].map(|it| it.get(currency).copied().unwrap_or_default());
-                data.push(SalesRow::new(day, *currency, &sums, &voided));
-            }
+    pub async fn of(pod: &Pod, Period { days, midnights }: Period, level: Level) -> Result<Self, Problem> {
+        let (sales, mut data) = (sales::by_day(pod, &midnights, level).await?, Vec::new());
+        for (day, currencies) in days.into_iter().zip(&sales.days) {
+            data.extend(currencies.iter().map(|(currency, sums)| SalesRow::new(day, *currency, sums)));
         }
         Ok(Self { data, truncated: sales.truncated })
     }
@@ -94,13 +82,36 @@ struct SalesRow {
     /// The part of `voided_refunds` that was taken back from wallets.
     #[schema(format = "money")]
     voided_wallet_refunds: String,
-    /// The part of `voided_refunds` that payment providers have failed to pay, or have reversed.
+    /// The part of `voided_refunds` that payment providers had to pay, or had settled.
     #[schema(format = "money")]
     voided_external_refunds: String,
+    /// The part of `sales` that invoices left unpaid.
+    #[schema(format = "money")]
+    invoiced_sales: String,
+    /// The part of `refunds` that only lowered what is outstanding.
+    #[schema(format = "money")]
+    offset_refunds: String,
+    /// The part of `voided_refunds` that was offset, or had failed.
+    #[schema(format = "money")]
+    voided_offset_refunds: String,
+    /// The `external_refunds` of any day that have failed on this day.
+    #[schema(format = "money")]
+    failed_refunds: String,
+    /// The sum of the payments via `provider`. Here and below, money that went to customers counts as negative.
+    #[schema(format = "money")]
+    provider_payments: String,
+    /// The sum of the payments via `wallet`.
+    #[schema(format = "money")]
+    wallet_payments: String,
+    /// The sum of the payments via `other`.
+    #[schema(format = "money")]
+    other_payments: String,
 }
 
 impl SalesRow {
-    fn new(day: Date, currency: Option<Currency>, sums: &SalesSums, voided: &SalesSums) -> Self {
+    fn new(day: Date, currency: Option<Currency>, DaySums { sales: sums, voided, debts }: &DaySums) -> Self {
+        let external_refunds =
+            |it: &SalesSums, offset: MoneySum| it.refunds.minus(it.wallet_refunds).minus(offset).to_string();
         Self {
             day: day.to_string(),
             currency: currency.map(|currency| currency.to_string()),
@@ -111,13 +122,20 @@ impl SalesRow {
             refunds: sums.refunds.to_string(),
             refunded_tax: sums.refunded_tax.to_string(),
             wallet_sales: sums.wallet_sales.to_string(),
-            external_sales: sums.sales.minus(sums.wallet_sales).to_string(),
+            external_sales: sums.sales.minus(sums.wallet_sales).minus(debts.invoiced).to_string(),
             wallet_refunds: sums.wallet_refunds.to_string(),
-            external_refunds: sums.refunds.minus(sums.wallet_refunds).to_string(),
+            external_refunds: external_refunds(sums, debts.offset),
             voided_refunds: voided.refunds.to_string(),
             voided_tax: voided.refunded_tax.to_string(),
             voided_wallet_refunds: voided.wallet_refunds.to_string(),
-            voided_external_refunds: voided.refunds.minus(voided.wallet_refunds).to_string(),
+            voided_external_refunds: external_refunds(voided, debts.voided_offset),
+            invoiced_sales: debts.invoiced.to_string(),
+            offset_refunds: debts.offset.to_string(),
+            voided_offset_refunds: debts.voided_offset.to_string(),
+            failed_refunds: debts.failed.to_string(),
+            provider_payments: debts.show_payments(Via::Provider),
+            wallet_payments: debts.show_payments(Via::Wallet),
+            other_payments: debts.show_payments(Via::Other),
         }
     }
 }

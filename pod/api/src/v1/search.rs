@@ -14,8 +14,19 @@ use kassa_contract::search::{Awaited, OrderSearch};
 use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
 use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 
-pub const PARAMETERS: &[&str] =
-    &["limit", "cursor", "id", "reference", "state", "fulfilment", "from", "to", "sku", "order"];
+pub const PARAMETERS: &[&str] = &[
+    "limit",
+    "cursor",
+    "id",
+    "reference",
+    "state",
+    "fulfilment",
+    "from",
+    "to",
+    "sku",
+    "order",
+    "outstanding",
+];
 
 pub async fn answer(pod: &Pod, wanted: &OrderSearch, paging: &Query) -> Result<List<Order>, Problem> {
     let page = search::find_orders(pod, wanted, paging.cursor.as_deref(), paging.limit).await?;
@@ -34,8 +45,14 @@ pub fn parse(text: &str) -> Result<(OrderSearch, Query, Level), Problem> {
         return Err(query::bad("to", "is before `from`: swap the two"));
     } else if wanted.sku.is_some() && filter.awaits.is_none() {
         return Err(query::bad("sku", "finds only open orders: add `state=held` or `fulfilment=open`"));
+    } else if wanted.is_outstanding && filter.awaits == Some(Awaited::Payment) {
+        return Err(query::bad(
+            "outstanding",
+            "finds only paid orders, and no holds: send either this or `state`",
+        ));
     }
-    let level = if names.iter().any(|name| name == "order") { Level::CORRECTIONS } else { wanted.level() };
+    let level = if names.iter().any(|name| name == "order") { Level::CORRECTIONS } else { Level::COMMERCE };
+    let level = level.max(wanted.level());
     Ok((wanted, paging, level))
 }
 
@@ -60,6 +77,13 @@ fn add_condition(wanted: &mut OrderSearch, name: &str, value: &str) -> Result<()
         ("fulfilment", _) => {
             return Err("is not `open`, which finds the orders with units to ship, partly shipped ones too"
                 .to_owned());
+        }
+        ("outstanding", "nonzero") => wanted.is_outstanding = true,
+        ("outstanding", _) => {
+            return Err(
+                "is not `nonzero`, which finds the orders on which the customer or the shop owes money"
+                    .to_owned(),
+            );
         }
         ("sku", _) => wanted.sku = Some(check_id(value).map(|()| value.into())?),
         ("order", "newest" | "oldest") => wanted.oldest_first = value == "oldest",
@@ -94,6 +118,10 @@ pub fn describe(name: &str) -> (&'static str, Schema) {
         "fulfilment" => (
             "Only orders with units to ship, partly shipped ones too.",
             text().enum_values(Some(["open"])).into(),
+        ),
+        "outstanding" => (
+            "Only orders on which the customer or the shop owes money. It cannot go with `state`.",
+            text().enum_values(Some(["nonzero"])).into(),
         ),
         "from" => ("Only orders that were created at or after this time.", time()),
         "to" => ("Only orders that were created before this time.", time()),

@@ -43,6 +43,8 @@ pub const ORDERS: &[&str] = &[
     "location",
     "units_shipped",
     "units_cancelled",
+    "outstanding",
+    "due_at",
 ];
 pub const ENTRIES: &[&str] = &[
     "time",
@@ -76,6 +78,11 @@ pub const ENTRIES: &[&str] = &[
     "settled_amount",
     "actor",
     "shipment_reference",
+    "offset_amount",
+    "outstanding_delta",
+    "payment",
+    "via",
+    "payment_reference",
 ];
 pub const TAXES: &[&str] =
     &["time", "customer", "order", "kind", "currency", "tax_region", "rate", "net", "tax"];
@@ -145,7 +152,8 @@ impl Rows for Order {
             csv.plain(price.filter(|_| is_named)).value(line.map(|it| it.discount));
             csv.value(line.map(|it| it.tax)).value(line.map(|it| it.total));
             csv.text(line.and_then(|it| it.location.as_deref()));
-            csv.value(line.map(|it| it.shipped)).value(line.map(|it| it.cancelled)).end_row()?;
+            csv.value(line.map(|it| it.shipped)).value(line.map(|it| it.cancelled));
+            csv.value(is_first.then_some(self.outstanding.0)).plain(self.due_at.as_deref()).end_row()?;
         }
         Ok(())
     }
@@ -186,6 +194,11 @@ impl Rows for EntryRow {
             .plain(entry.settled_amount.as_deref())
             .text(entry.actor.as_deref())
             .text(entry.shipment_reference.as_deref())
+            .plain(entry.offset_amount.as_deref())
+            .plain(entry.outstanding_delta.as_deref())
+            .text(entry.payment.as_deref())
+            .plain(entry.via)
+            .text(entry.payment_reference.as_deref())
             .end_row()
     }
 }

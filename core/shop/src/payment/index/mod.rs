@@ -7,13 +7,15 @@
 //!
 //! # Layout
 //! - `by_time` lists all orders, and `by_text` those with an id or a reference.
-//! - `open` lists the holds, and the orders with units to ship.
+//! - `open` lists the holds, the orders with units to ship, and those with money outstanding.
 //! - `backwards` reads any of these lists from the oldest order on.
-//! - `sales` has the sums.
+//! - `sales` and `debts` have the sums, which `day_trees` stores.
 
 mod backwards;
 mod by_text;
 mod by_time;
+mod day_trees;
+mod debts;
 mod open;
 mod sales;
 
@@ -29,6 +31,7 @@ use by_time::TimeIndex;
 use bytes::Bytes;
 use kassa_contract::ledger::{LedgerAnswer, LedgerTime};
 use kassa_contract::orders::{Order, Ref};
+use kassa_contract::sales::{DaySums, SalesByCurrency};
 use kassa_contract::search::{Awaited, OrderIndex, SortKey};
 use kassa_protocols::tables::State;
 use open::OpenOrders;
@@ -113,16 +116,15 @@ impl Indexes {
         {
             by_text::add(state, Field::Reference, reference, key);
         }
-        let (awaited_before, awaited) = (before.and_then(Awaited::by), Awaited::by(after));
-        if awaited_before != awaited {
-            if let Some(ended) = awaited_before {
-                self.open.remove(state, ended, key);
-            }
-            if let Some(awaited) = awaited {
-                self.open.add(state, awaited, key);
+        for awaited in Awaited::ALL {
+            match (before.is_some_and(|it| awaited.is_awaited_by(it)), awaited.is_awaited_by(after)) {
+                (true, false) => self.open.remove(state, awaited, key),
+                (false, true) => self.open.add(state, awaited, key),
+                (true, true) | (false, false) => {}
             }
         }
         self.sales.update(state, before, after);
+        debts::update(state, before, after);
     }
 
     /// Continues to index the orders from before cluster level 3. Visits the next `count` orders, or fewer if they are
@@ -225,9 +227,18 @@ impl Payments {
     }
 
     pub(super) fn read_sales(&self, view: &impl View, midnights: &[LedgerTime]) -> LedgerAnswer {
+        LedgerAnswer::Sales { days: self.sales_by_day(view, midnights), truncated: !self.is_indexed() }
+    }
+
+    pub(super) fn read_days(&self, view: &impl View, midnights: &[LedgerTime]) -> LedgerAnswer {
+        let (sales, voids) = (self.sales_by_day(view, midnights), sales::voids_by_day(view, midnights));
+        let days = DaySums::join(sales, voids, debts::by_day(view, midnights));
+        LedgerAnswer::Days { days, truncated: !self.is_indexed() }
+    }
+
+    fn sales_by_day(&self, view: &impl View, midnights: &[LedgerTime]) -> Vec<SalesByCurrency> {
         let empty = SalesTree::default();
-        let sales = self.indexes.as_ref().map_or(&empty, |indexes| &indexes.sales);
-        LedgerAnswer::Sales { days: sales.days(view, midnights), truncated: !self.is_indexed() }
+        self.indexes.as_ref().map_or(&empty, |indexes| &indexes.sales).days(view, midnights)
     }
 }
 

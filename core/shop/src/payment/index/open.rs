@@ -1,4 +1,4 @@
-//! The indexes of open orders: holds, and orders with units to ship.
+//! The indexes of open orders: holds, orders with units to ship, and orders with money outstanding.
 //!
 //! Nearly every order leaves these indexes again, and a deleted record leaves a tombstone in the store. With one record
 //! for each order, a scan would have to skip the tombstones of all orders since the oldest open one. So the keys are
@@ -20,7 +20,7 @@ pub const DIRECTORY: u8 = b'm';
 /// pages would enlarge the directory in memory.
 const PAGE_KEYS_MAX: usize = 64;
 
-/// Identifies a page by the list that it belongs to (orders that await payment, or shipment), and the highest key that
+/// Identifies a page by the list that it belongs to (what its orders await), and the highest key that
 /// it may hold.
 type PageId = (Awaited, SortKey);
 

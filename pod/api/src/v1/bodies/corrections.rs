@@ -38,6 +38,30 @@ impl Void {
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = NewFailure)]
+pub struct Failure {
+    #[schema(inline)]
+    reason: Note,
+    /// The request is refused unless the order's current `version` equals this number. A repeat ignores this field.
+    #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
+    if_version: Option<Count>,
+}
+
+impl Body for Failure {
+    fn needs_level_7(&self) -> bool {
+        true
+    }
+}
+
+impl Failure {
+    pub fn of_refund(self, id: RefundId) -> CorrectionRequest {
+        let correction = Correction::FailRefund { reason: self.reason.0 };
+        CorrectionRequest { id, correction, if_version: self.if_version.map(|it| it.0), actor: None }
+    }
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 pub struct Tracking {
     /// The carrier's tracking number. It cannot be changed afterwards.
     #[schema(value_type = String, min_length = 1, max_length = 256)]

@@ -66,10 +66,12 @@ pub struct Refund {
     /// Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and if nothing has been shipped,
     /// also the lines without stock.
     unshipped: Option<bool>,
-    /// `wallet` makes the whole refund store credit. By default the provider pays back first, and the wallet gets the rest.
+    /// What the customer owes is always offset first. `wallet` makes all the rest store credit. By default the provider pays
+    /// back first, and the wallet gets only what it has paid.
     #[schema(value_type = Option<String>, pattern = "^wallet$")]
     to: Option<ToWallet>,
-    /// Records money that the provider has already given back, as for a chargeback. It needs `amount` or `taxes`, and cannot go with `to`.
+    /// Records a refund that the provider has already paid, if you know what the money was for. Otherwise record a payment.
+    /// It needs `amount` or `taxes`, and cannot go with `to`.
     settled: Option<bool>,
     /// With `settled`: the provider's id of the refund or of the dispute.
     #[schema(value_type = Option<String>, max_length = 256)]

@@ -5,7 +5,7 @@ use super::{Body, Bulk, check_unique};
 use crate::problem::Problem;
 use crate::v1::containers::{List, Pairs};
 use crate::v1::currencies::IsoCurrency;
-use crate::v1::fields::{Amount, HoldSeconds, Id, Note, PaidBy, Quantity, Rate, Region, bad_body};
+use crate::v1::fields::{Amount, HoldSeconds, Id, Note, PaidBy, Quantity, Rate, Region, Time, bad_body};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     self, LINES_MAX, METADATA_BYTES_MAX, METADATA_PAIRS_MAX, OrderName, Payment, Terms,
@@ -35,12 +35,15 @@ with_row! {
         /// Without this field, the order is paid at once.
         #[schema(value_type = Option<u32>, minimum = 1, maximum = 604_800)]
         hold_seconds: Option<HoldSeconds>,
-        /// The payment provider's id of the payment. Allowed only if `payment` is `external` and `hold_seconds` is absent.
+        /// The payment provider's id of the payment, or your id of the invoice. Not allowed with `wallet`, nor with `hold_seconds`.
         #[schema(value_type = Option<String>, max_length = 256)]
         reference: Option<Note>,
         /// A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`.
         #[schema(value_type = Option<String>, min_length = 1, max_length = 32)]
         tax_region: Option<Region>,
+        /// When the invoice has to be paid. kassa only stores this time. Allowed only if `payment` is `invoice`.
+        #[schema(value_type = Option<String>, format = DateTime)]
+        due_at: Option<Time>,
     }
     level 3 {
         /// The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a whole number of the
@@ -54,7 +57,7 @@ with_row! {
         /// The shop's own notes: up to 16 strings, and 1,024 bytes with their keys. They cannot be erased, so send no personal data.
         #[schema(value_type = Option<BTreeMap<String, String>>)]
         metadata: Option<Pairs<String, String, METADATA_PAIRS_MAX>>,
-        /// The part of the total that the wallet pays at once. Allowed only if `payment` is `external`.
+        /// The part of the total that the wallet pays at once. Allowed only if `payment` is `external` or `invoice`.
         #[schema(inline)]
         wallet_amount: Option<Amount>,
         /// The id of a hold of the same customer. That hold ends, and this order takes over the units that it needs.
@@ -111,31 +114,19 @@ impl Body for Purchase {
     fn needs_level_6(&self) -> bool {
         self.tax_region.is_some() || has_rate(&self.lines.0)
     }
+
+    fn needs_level_7(&self) -> bool {
+        self.payment.0 == Payment::Invoice
+    }
 }
 
 impl Purchase {
     /// Validates the purchase. `at` is this object's JSON Pointer within the body, for error messages.
-    pub fn into_op(self, name: OrderName, at: impl Display) -> Result<V1Op, Problem> {
+    pub fn into_op(mut self, name: OrderName, at: impl Display) -> Result<V1Op, Problem> {
         let bad = |field: &str, what: &str| Err(bad_body(format!("{at}/{field}"), what));
-        if self.payment.0 == Payment::Wallet && self.wallet_amount.is_some() {
-            return bad("wallet_amount", "the wallet pays all: leave this out, or pay with \"external\"");
-        }
-        let terms = match (self.payment.0, self.hold_seconds, self.reference) {
-            (Payment::Wallet, None, None) => Terms::Wallet,
-            (Payment::Wallet, Some(_), _) => {
-                return bad(
-                    "hold_seconds",
-                    "a wallet pays at once: leave this out, or pay with \"external\"",
-                );
-            }
-            (Payment::Wallet, None, Some(_)) => {
-                return bad("reference", "only an \"external\" payment has one: leave this out");
-            }
-            (Payment::External, None, reference) => Terms::External { reference: reference.map(|it| it.0) },
-            (Payment::External, Some(HoldSeconds(seconds)), None) => Terms::Hold { seconds },
-            (Payment::External, Some(_), Some(_)) => {
-                return bad("reference", "a hold is not paid yet: send the reference with its capture");
-            }
+        let terms = match self.take_terms() {
+            Ok(terms) => terms,
+            Err((field, what)) => return bad(field, what),
         };
         let has_rates = has_rate(&self.lines.0);
         if has_rates {
@@ -186,6 +177,36 @@ impl Purchase {
             );
         }
         Ok(V1Op::Purchase(purchase.into()))
+    }
+
+    /// How and when the purchase is paid. The error names the faulty field, and says what is wrong.
+    fn take_terms(&mut self) -> Result<Terms, (&'static str, &'static str)> {
+        let (reference, due_at) = (self.reference.take().map(|it| it.0), self.due_at.take().map(|it| it.0));
+        match (self.payment.0, self.hold_seconds.take()) {
+            (Payment::Wallet | Payment::External, _) if due_at.is_some() => {
+                Err(("due_at", "only an invoice has one: leave this out, or pay with \"invoice\""))
+            }
+            (Payment::Wallet, _) if self.wallet_amount.is_some() => {
+                Err(("wallet_amount", "the wallet pays all: leave this out, or pay with \"external\""))
+            }
+            (Payment::Wallet, Some(_)) => {
+                Err(("hold_seconds", "a wallet pays at once: leave this out, or pay with \"external\""))
+            }
+            (Payment::Wallet, None) if reference.is_some() => {
+                Err(("reference", "only an \"external\" payment or an invoice has one: leave this out"))
+            }
+            (Payment::Wallet, None) => Ok(Terms::Wallet),
+            (Payment::External, None) => Ok(Terms::External { reference }),
+            (Payment::External, Some(_)) if reference.is_some() => {
+                Err(("reference", "a hold is not paid yet: send the reference with its capture"))
+            }
+            (Payment::External, Some(HoldSeconds(seconds))) => Ok(Terms::Hold { seconds }),
+            (Payment::Invoice, None) => Ok(Terms::Invoice { reference, due_at }),
+            (Payment::Invoice, Some(_)) => Err((
+                "hold_seconds",
+                "an invoice is sold at once: leave this out, or hold with \"external\" and let the invoice replace that hold",
+            )),
+        }
     }
 }
 
@@ -288,6 +309,10 @@ impl Body for Purchases {
 
     fn needs_level_6(&self) -> bool {
         self.orders.0.iter().any(|row| row.tax_region.is_some() || has_rate(&row.lines.0))
+    }
+
+    fn needs_level_7(&self) -> bool {
+        self.orders.0.iter().any(|row| row.payment.0 == Payment::Invoice)
     }
 }
 

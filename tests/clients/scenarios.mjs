@@ -82,8 +82,10 @@ export const SCENARIOS = {
       await call(`refund_order${by}`, ...order, "dispute", { settled: true, amount: "0.3", reference: id, reason });
       await call(`void_refund${by}`, ...order, "dispute", { reason });
       await call(`refund_order${by}`, ...order, id, { lines: [{ line: 0, quantity: 2, restock: true }], reason });
-      const { customer, total, refunded } = await call(`get_order${by}`, ...order);
-      assert.deepEqual([customer, total, refunded], [id, "0.3", "0.2"]);
+      await call(`fail_refund${by}`, ...order, id, { reason });
+      await call(`record_payment${by}`, ...order, id, { amount: "-0.05", via: "other", reference: id, reason });
+      const { customer, total, refunded, outstanding } = await call(`get_order${by}`, ...order);
+      assert.deepEqual([customer, total, refunded, outstanding], [id, "0.3", "0.2", "-0.15"]);
       const { done } = await call("place_orders", [{ customer: id, id: `b${by}`, ...hold }]);
       await call(`release_order${by}`, ...nameOf(done[0]));
     }
@@ -93,6 +95,10 @@ export const SCENARIOS = {
     for (const name of ["list_items", "list_customers"]) await call(name, { id: [id] });
     await call("list_events", { from: "start", type: ["order.shipped"], limit: 1000 });
     assert.equal((await call("find_orders", { reference: id, from: "2020-01-01T00:00:00+01:00", limit: 1 })).length, 2);
+    const invoice = { ...purchase(id, 1), currency: "EUR", payment: "invoice", due_at: "2030-01-01T00:00:00Z" };
+    await call("place_order", id, `invoice-${id}`, invoice);
+    const [open] = await call("find_orders", { outstanding: "nonzero", id: `invoice-${id}` });
+    assert.equal(open.outstanding, "0.1");
     await call("report_sales", { zone: "Europe/Berlin" });
 
     const { paths } = await (await fetch(`${url}/openapi.json`)).json();

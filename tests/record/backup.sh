@@ -11,6 +11,8 @@ port=${3:-22000}
 . "$(dirname "$0")/corrections.sh"
 # shellcheck source=tests/record/rates.sh
 . "$(dirname "$0")/rates.sh"
+# shellcheck source=tests/record/debts.sh
+. "$(dirname "$0")/debts.sh"
 work=$(mktemp -d)
 trap 'kill "$pod"; wait; rm -rf "$work"' EXIT
 cd "$work"
@@ -51,6 +53,7 @@ trade() {
   if has_level 3; then trade_with_tax "$1"; fi
   if has_level 4; then correct_orders "$1"; fi
   if has_level 6; then trade_with_rates "$1"; fi
+  if has_level 7; then trade_with_debts "$1"; fi
 }
 
 trade 5 >/dev/null

@@ -14,6 +14,8 @@ scripts=$(realpath "$(dirname "$0")")
 . "$scripts/corrections.sh"
 # shellcheck source=tests/record/rates.sh
 . "$scripts/rates.sh"
+# shellcheck source=tests/record/debts.sh
+. "$scripts/debts.sh"
 
 CASES=(stopped killed checkpoints checkpoints-killed other-protocols other-protocols-killed blocking blocking-killed
   replaced-disk five-pods one-pod)
@@ -302,6 +304,7 @@ record() {
     if has_level 3; then trade_with_tax ''; fi
     if has_level 4; then correct_orders ''; fi
     if has_level 6; then trade_with_rates ''; fi
+    if has_level 7; then trade_with_debts ''; fi
     if has_level 3; then read_commerce; fi
     if has_level 4; then read_corrections; fi
   fi

@@ -149,7 +149,8 @@ impl Cursor {
             Self::Accounts { .. }
             | Self::Orders(_)
             | Self::Search { .. }
-            | Self::SearchWithOptions { .. } => Vec::new(),
+            | Self::SearchWithOptions { .. }
+            | Self::SearchOutstanding { .. } => Vec::new(),
         }
     }
 }

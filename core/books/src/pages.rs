@@ -194,7 +194,8 @@ pub async fn orders(
             | LedgerAnswer::Entries { .. }
             | LedgerAnswer::Records { .. }
             | LedgerAnswer::Index { .. }
-            | LedgerAnswer::Sales { .. } => {
+            | LedgerAnswer::Sales { .. }
+            | LedgerAnswer::Days { .. } => {
                 return Err(unexpected(shard));
             }
         };

@@ -5,6 +5,7 @@ mod audited_periods;
 mod backups;
 mod commerce;
 mod corrections;
+mod debts;
 mod export_periods;
 mod forged;
 mod large_orders;

@@ -17,6 +17,7 @@ mod batches;
 mod checkout;
 mod corrections;
 mod currencies;
+mod debts;
 mod default_refunds;
 mod flash_sales;
 mod holds;

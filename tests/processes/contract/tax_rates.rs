@@ -1,6 +1,6 @@
 //! Tax by rate: the fields of purchases and refunds. `core/shop/tests/orders` tests the arithmetic.
 
-use super::v1::{coat, entries, has, new_order, post, put, with};
+use super::v1::{coat, entries, has, is_refused, new_order, post, put, with};
 use serde_json::{Value, json};
 
 fn fee(price: &str, rate: &str) -> Value {
@@ -25,12 +25,6 @@ fn mixed_order() -> String {
 
 fn refund(order: &str, id: &str, body: Value) -> Value {
     put(&format!("{order}/refunds/{id}"), with(body, json!({"reason": ""})))
-}
-
-#[track_caller]
-fn is_refused(answer: Value, code: &str, pointer: Option<&str>, words: &str) {
-    assert!(answer["detail"].as_str().is_some_and(|detail| detail.contains(words)), "{answer}");
-    assert_eq!((answer["code"].as_str(), answer["pointer"].as_str()), (Some(code), pointer));
 }
 
 #[test]

@@ -104,6 +104,13 @@ pub fn has(answer: Value, fields: Value) {
     assert!(contains(&answer, &fields), "{answer} lacks {fields}");
 }
 
+/// Asserts a refusal whose `detail` has these words.
+#[track_caller]
+pub fn is_refused(answer: Value, code: &str, pointer: Option<&str>, words: &str) {
+    assert!(answer["detail"].as_str().is_some_and(|detail| detail.contains(words)), "{answer}");
+    assert_eq!((answer["code"].as_str(), answer["pointer"].as_str()), (Some(code), pointer));
+}
+
 /// Waits until a GET shows these fields. Stock confirms a purchase only after the purchase's answer.
 #[track_caller]
 pub fn comes_to_have(path: &str, fields: Value) {

@@ -6,6 +6,8 @@ mod bench;
 mod books;
 mod certificates;
 mod collector;
+mod dated_shop;
+mod debt_quarter;
 mod durability;
 mod https;
 mod import;

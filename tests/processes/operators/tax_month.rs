@@ -1,15 +1,14 @@
-//! A shop's month in two regions, from its first sale to the tax return. libfaketime sets the pod's clock.
+//! A shop's month in two regions, from its first sale to the tax return.
 
+use super::dated_shop::Shop;
 use super::form_at;
 use kassa_contract::level::Level;
 use kassa_contract::money::parse_signed;
-use kassa_testkit::http::Conn;
 use kassa_testkit::released::contains;
-use kassa_testkit::{Plan, Process, eventually_some, expect, find_program, kassa, printed, run, scratch};
+use kassa_testkit::{Plan, expect, kassa, run, scratch};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::Command;
 
 /// Currency, region and rate, and then the net amount and the tax of sales, of refunds, of voids and of what is due.
 ///
@@ -41,31 +40,24 @@ const COLUMNS: [&str; 11] = [
 
 #[test]
 fn the_report_and_the_export_of_a_month_agree_also_from_a_backup() {
-    let Some(faketime) = find_program("faketime") else { return };
-    let (_, library) = printed(Command::new(faketime).args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]));
     let dir = scratch();
-    let shop = Shop(Plan::new(dir.path(), 1, &["--set=cluster.shards=2"]));
-    let cluster = format!("--url=127.0.0.1:{}", shop.0.operator(0));
-    let at = |time, act: &dyn Fn()| {
-        let pod = shop.start_at(library.trim(), time);
-        act();
-        assert_eq!(pod.terminate().0, Some(0));
-    };
-    at("2024-12-20 12:00:00", &|| shop.open());
+    let Some(shop) = Shop::with_clock(dir.path()) else { return };
+    let cluster = format!("--url=127.0.0.1:{}", shop.plan.operator(0));
+    shop.at("2024-12-20 12:00:00", || shop.open());
     // In Berlin, it is half an hour after midnight.
-    at("2024-12-31 23:30:00", &|| shop.sell());
-    at("2025-01-31 22:30:00", &|| {
+    shop.at("2024-12-31 23:30:00", || shop.sell());
+    shop.at("2025-01-31 22:30:00", || {
         shop.refund();
         assert_eq!(report(&cluster, "2025-01")["complete"], false);
     });
-    at("2025-01-31 23:30:00", &|| {
+    shop.at("2025-01-31 23:30:00", || {
         check_month(&cluster, "2025-01", JANUARY);
         shop.done("POST", "customers/bob/orders/held/capture", json!({}));
         let again = json!({"taxes": [{"rate": "5.5", "amount": "3.79", "tax": "0.19"}], "reason": "again"});
         shop.done("PUT", "customers/eve/orders/books/refunds/again", again);
     });
     let backup = dir.path().join("backup").display().to_string();
-    at("2025-03-02 12:00:00", &|| {
+    shop.at("2025-03-02 12:00:00", || {
         expect(0, kassa().args(["backup", &backup, &cluster]));
         check_months(&cluster);
         let text = expect(0, kassa().args(["report", "--month=2025-02", "--zone=Europe/Berlin", &cluster]));
@@ -97,9 +89,9 @@ fn check_restored(dir: &Path, backup: &str) {
 #[test]
 fn rates_need_level_6_and_a_month_needs_a_zone() {
     let dir = scratch();
-    let shop = Shop(Plan::new(dir.path(), 1, &["--set=cluster.shards=2"]));
-    form_at(&shop.0, Level::LOOKUPS);
-    let _pods = shop.0.start_all();
+    let shop = Shop::new(Plan::new(dir.path(), 1, &["--set=cluster.shards=2"]));
+    form_at(&shop.plan, Level::LOOKUPS);
+    let _pods = shop.plan.start_all();
     let line = json!({"sku": "fee", "quantity": 1, "stock": false, "unit_price": "100", "tax_rate": "19"});
     let purchase = json!({"lines": [line], "payment": "external", "currency": "EUR"});
     let row =
@@ -113,53 +105,15 @@ fn rates_need_level_6_and_a_month_needs_a_zone() {
     for (method, path, body) in requests.clone() {
         assert_eq!(shop.send(method, &format!("/v1/{path}"), &body)["code"], "upgrade_needed");
     }
-    expect(0, &mut shop.0.operate(0, &["upgrade", "--yes"]));
+    expect(0, &mut shop.plan.operate(0, &["upgrade", "--yes"]));
     requests.into_iter().for_each(|(method, path, body)| shop.done(method, path, body));
 
-    run(&mut shop.0.operate(0, &["report", "--month=2025-01"])).expect(2, "--zone Europe/Berlin");
-    run(&mut shop.0.operate(0, &["report", "--month=2025-01", "--zone=UTC", "--day=today"]))
+    run(&mut shop.plan.operate(0, &["report", "--month=2025-01"])).expect(2, "--zone Europe/Berlin");
+    run(&mut shop.plan.operate(0, &["report", "--month=2025-01", "--zone=UTC", "--day=today"]))
         .expect(2, "--day");
 }
 
-struct Shop(Plan);
-
 impl Shop {
-    /// `time` is in UTC.
-    fn start_at(&self, library: &str, time: &str) -> Process {
-        let mut command = self.0.command(0);
-        command.env("LD_PRELOAD", library).env("FAKETIME", format!("@{time}"));
-        command.envs([
-            ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-            ("FAKETIME_FORCE_MONOTONIC_FIX", "0"),
-            ("NO_FAKE_STAT", "1"),
-        ]);
-        let pod = Process::start(command, self.0.http(0));
-        pod.wait_ready();
-        pod
-    }
-
-    /// The final answer. Each path has an idempotency key of its own.
-    fn send(&self, method: &str, path: &str, body: &Value) -> Value {
-        let body = if body.is_null() { String::new() } else { body.to_string() };
-        let headers =
-            format!("Host: localhost\r\nIdempotency-Key: {path}\r\nContent-Length: {}\r\n", body.len());
-        eventually_some("the request has a final answer", || {
-            let mut connection = Conn::open(([127, 0, 0, 1], self.0.http(0)).into());
-            connection.send(format!("{method} {path} HTTP/1.1\r\n{headers}\r\n{body}").as_bytes());
-            let answer = connection.response(true).unwrap();
-            if matches!(answer.status, 429 | 503 | 504) {
-                return Err(answer);
-            }
-            Ok(serde_json::from_str(&answer.body).unwrap_or_default())
-        })
-    }
-
-    #[track_caller]
-    fn done(&self, method: &str, path: &str, body: Value) {
-        let answer = self.send(method, &format!("/v1/{path}"), &body);
-        assert!(answer["code"].is_null() && answer["refused"][0].is_null(), "{path}: {answer}");
-    }
-
     fn open(&self) {
         let row = |sku, price, euros| {
             let adjustment = json!({"id": "first", "count": 99, "reason": ""});

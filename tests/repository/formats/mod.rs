@@ -5,7 +5,7 @@
 //!
 //! `types` lists the types. `schema` traces them with `qualified` names, `samples` makes golden bytes of them, and `sources`
 //! finds those that the list lacks. `records` has what the machines write, and what every pod must derive alike.
-//! `purchases` has the same for cluster levels 2 to 6.
+//! `purchases` has the same for cluster levels 2 to 7.
 
 mod purchases;
 mod qualified;
@@ -88,6 +88,14 @@ fn commands_of_level_5_write_the_released_records() {
 #[test]
 fn commands_of_level_6_write_the_released_records() {
     assert_unchanged("rates.txt", &purchases::rates::lines());
+}
+
+/// No release has level 7 yet, so its lines are pinned beside this file.
+#[test]
+fn commands_of_level_7_write_the_pinned_records() {
+    let today = purchases::debts::lines();
+    record("debts.txt", &today);
+    expect_file![project("tests/repository/formats/debts.txt")].assert_eq(&(today.join("\n") + "\n"));
 }
 
 /// A new field without a default fails here: a pod of the release does not send it.

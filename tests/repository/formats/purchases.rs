@@ -4,6 +4,7 @@
 
 pub mod commerce;
 pub mod corrections;
+pub mod debts;
 pub mod rates;
 
 use super::records::{Script, batch, changes, money, receipt, txn};

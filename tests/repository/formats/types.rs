@@ -21,7 +21,7 @@ use serde_reflection::{Format, Samples, Tracer};
 use std::marker::PhantomData;
 
 pub fn all() -> Vec<Type> {
-    [of_level_1(), of_level_2(), of_level_3(), of_level_4(), of_level_6(), of_operators()]
+    [of_level_1(), of_level_2(), of_level_3(), of_level_4(), of_level_6(), of_level_7(), of_operators()]
         .into_iter()
         .flatten()
         .collect()
@@ -177,6 +177,15 @@ fn of_level_6() -> Vec<Type> {
         postcard::<orders::LineAdded6>("LineAdded6"),
         postcard::<orders::RefundAdded6>("RefundAdded6"),
         postcard::<ledger::DecisionAdded6>("DecisionAdded6"),
+    ]
+}
+
+fn of_level_7() -> Vec<Type> {
+    vec![
+        postcard::<orders::Via>("Via"),
+        postcard::<orders::OrderAdded7>("OrderAdded7"),
+        postcard::<orders::RefundAdded7>("RefundAdded7"),
+        postcard::<kassa_contract::sales::DebtSums>("DebtSums"),
     ]
 }
 

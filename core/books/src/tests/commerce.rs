@@ -137,7 +137,11 @@ impl Shop {
 
 #[test]
 fn a_cut_is_audited_and_exported_alike_wherever_the_trim_is_and_whatever_follows() {
-    let story = corrected_story();
+    check_every_trim_and_cut(&corrected_story(), true);
+}
+
+/// `changes_listing` says whether the story's first step changes an item's listing.
+pub fn check_every_trim_and_cut(story: &[fn(&Shop)], changes_listing: bool) {
     for (trim, cut) in (0..=story.len()).flat_map(|cut| (0..=cut).map(move |trim| (trim, cut))) {
         let shop = Shop::new();
         shop.play(&story[..trim]);
@@ -149,7 +153,8 @@ fn a_cut_is_audited_and_exported_alike_wherever_the_trim_is_and_whatever_follows
         shop.play(&story[cut..]);
         for settled in [whole, trimmed] {
             // Only a trimmed entry could tell the listing from before the first step.
-            let expected = (cut > 0 || settled.trimmed().is_none()).then_some(&expected);
+            let is_listing_lost = changes_listing && cut == 0 && settled.trimmed().is_some();
+            let expected = (!is_listing_lost).then_some(&expected);
             assert_eq!(shop.export(&settled).ok().as_ref(), expected, "trim {trim}, cut {cut}");
             let verdict = now(audit::audit_cut(&shop, settled, &mut |_, _| {})).unwrap();
             assert!(verdict.is_clean(), "trim {trim}, cut {cut}: {verdict:?}");

@@ -39,7 +39,7 @@ impl Shop {
         self.decide(&payment::Command::Refund { order: at(2), refund: refund.into() });
     }
 
-    fn decide(&self, command: &payment::Command) {
+    pub(super) fn decide(&self, command: &payment::Command) {
         let outcome = self.payment(command);
         assert_matches!(outcome, payment::Outcome::Decided(_));
     }
@@ -103,7 +103,7 @@ fn a_forged_settled_refund_is_named() {
             }
         });
     };
-    refund("the provider pays back 7, and has taken 6", "dispute", |it| it.amount = Money::whole(3));
+    refund("the provider pays back 1 more than it has taken", "dispute", |it| it.amount = Money::whole(3));
     refund("a new refund is already voided", "dispute", |it| it.voided = void(1));
     refund("a settled refund pays the wallet", "rest", |it| it.settled = true);
 }

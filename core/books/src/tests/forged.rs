@@ -155,6 +155,6 @@ fn a_forged_decision_is_named() {
     shipments("are returned than were shipped", |it| it.lines[0].1 = 0);
     refunds("are shipped or cancelled than were committed", |it| it.lines[0].1.quantity = 5);
     refunds("its refunds have 6 of tax, and it has 5", |it| it.tax = Money::whole(3));
-    refunds("the provider pays back 7, and has taken 6", |it| it.amount = Money::whole(7));
+    refunds("the provider pays back 1 more than it has taken", |it| it.amount = Money::whole(7));
     refunds("the wallet gets more than a refund's amount", |it| it.amount = Money::whole(1));
 }

@@ -528,14 +528,8 @@ impl Payments {
                 self.acting_as(payment.actor.as_ref(), |it| it.record_payment(view, order, payment))?
             }
             Command::Extend { order, until, now } => self.extend(view, order, *until, *now)?,
-            Command::Upgrade => {
-                self.upgrade();
-                Outcome::Acknowledged
-            }
-            Command::Backfill(count) => {
-                self.upgrade().backfill(view, usize::from(*count));
-                Outcome::Acknowledged
-            }
+            Command::Upgrade => self.upgrade(view, None),
+            Command::Backfill(count) => self.upgrade(view, Some(*count)),
             Command::Expire(now) => self.expire(view, *now),
             Command::Delivered { shard, mark } => {
                 self.outbox.shorten(*shard, *mark);

@@ -5,7 +5,7 @@ use super::lines::LineFinder;
 use super::{MayEndEarly, Payments, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::orders::{
-    LineName, Locator, Order, OrderState, SHIPMENTS_MAX, SHIPPED_LINES_MAX, Shipment, ShipmentRequest,
+    LineName, Locator, Order, SHIPMENTS_MAX, SHIPPED_LINES_MAX, Shipment, ShipmentRequest,
 };
 use kassa_contract::v1::Declined;
 use kassa_protocols::tables::State;

@@ -5,12 +5,13 @@
 //! | `item SKU` | `name=`, `price=`, `EUR=`, `GBP=`, `for_sale=`, `locations="A B"` |
 //! | `add ACCOUNT UNITS`, `count ACCOUNT UNITS` | `from=`, `id=`. An account is `SKU` or `SKU@LOCATION`. |
 //! | `deposit AMOUNT`, `fill ROOM` | `currency=`. `fill` brings the wallet to its bound minus `ROOM`. |
-//! | `buy ORDER LINE…` | `currency=`, `discount=`, `expected_total=`, `tax_included`, `own_taxes`, `ship`, `hold=SECONDS`, `wallet`, `wallet_amount=`, `replaces=`, `customer=` |
+//! | `buy ORDER LINE…` | `currency=`, `discount=`, `expected_total=`, `tax_included`, `own_taxes`, `ship`, `hold=SECONDS`, `wallet`, `invoice`, `wallet_amount=`, `replaces=`, `customer=` |
 //! | `reserve ORDER LINE…`, `decide` | The two halves of `buy`. |
 //! | `capture ORDER`, `release ORDER`, `extend ORDER TIME`, `wait_until TIME` | |
 //! | `ship ORDER LINE…` | `id=`, `reference=`, `if_version=` |
 //! | `refund ORDER LINE…` | `id=`, `amount=`, `tax=`, `taxes="RATE:AMOUNT[:TAX] …"`, `unshipped`, `to_wallet`, `settled`, `reference=`, `if_version=` |
-//! | `void_refund ORDER ID`, `void_shipment ORDER ID`, `track ORDER ID REFERENCE` | `if_version=` |
+//! | `void_refund ORDER ID`, `fail ORDER ID`, `void_shipment ORDER ID`, `track ORDER ID REFERENCE` | `if_version=` |
+//! | `pay ORDER AMOUNT VIA` | `id=`, `reference=`, `if_version=` |
 //!
 //! A line of a purchase is `"QUANTITY ACCOUNT"`, with the options `price=`, `discount=`, `tax=`, `rate=`, `limit=` and `no_stock`. Any
 //! other line is `"QUANTITY SKU"` or `"QUANTITY INDEX"`, in a refund with the option `no_restock`.
@@ -22,10 +23,10 @@ use crate::{conservation, show};
 use goldenscript::{Argument, Context, Runner};
 use kassa_contract::currency::{Amounts, Currency};
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::money::Money;
+use kassa_contract::money::{Money, SignedMoney, parse_signed};
 use kassa_contract::orders::{
-    Correction, CorrectionRequest, LineName, Locator, OrderName, Purchase, PurchaseLine, RefundRequest,
-    Returned, ShipmentRequest, Terms,
+    Correction, CorrectionRequest, LineName, Locator, OrderName, PaymentRequest, Purchase, PurchaseLine,
+    RefundRequest, Returned, ShipmentRequest, Terms,
 };
 use kassa_contract::request::{ItemId, Refusal};
 use kassa_contract::taxes::{AskedPart, TaxRate};
@@ -161,6 +162,7 @@ fn purchase(words: &mut Words) -> Purchase {
         terms: match words.option("hold").map(parse) {
             Some(seconds) => Terms::Hold { seconds },
             None if words.flag("wallet") => Terms::Wallet,
+            None if words.flag("invoice") => Terms::Invoice { reference: None, due_at: None },
             None => Terms::External { reference: None },
         },
         discount: words.amount("discount"),
@@ -227,10 +229,17 @@ fn decision(name: &str, id: String, now: LedgerTime, words: &mut Words) -> Comma
             };
             Command::Refund { order, refund: refund.into() }
         }
+        "pay" => {
+            let amount = SignedMoney(parse_signed(&words.first()).expect("the payment has an amount"));
+            let (id, via, reason) = (id.into(), parse(words.first()), String::new());
+            let payment = PaymentRequest { id, amount, via, reason, reference, if_version, actor: None };
+            Command::RecordPayment { order, payment: payment.into() }
+        }
         _ => {
             let (id, reason) = (words.first().into(), "a mistake".to_owned());
             let correction = match name {
                 "void_refund" => Correction::VoidRefund { reason },
+                "fail" => Correction::FailRefund { reason },
                 "void_shipment" => Correction::VoidShipment { reason },
                 "track" => Correction::Track { reference: words.first() },
                 _ => panic!("there is no command `{name}`"),

@@ -3,7 +3,7 @@
 
 use crate::shop::Shop;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Order, OrderState, Payment};
+use kassa_contract::orders::{Order, OrderState, Payment, Via};
 use kassa_contract::request::{ItemId, UNITS_MAX};
 use kassa_shop::ledger::Change;
 
@@ -37,9 +37,9 @@ fn check_money(shop: &mut Shop, orders: &[Order]) {
     }
 }
 
-/// What the order has cost the wallet, after its refunds. Store credit makes that negative.
+/// What the order has cost the wallet, after its refunds and payments. Store credit makes that negative.
 fn spent_from_wallet(order: &Order) -> i128 {
-    let [mut refunded, mut tax, mut credited] = [0; 3];
+    let [mut refunded, mut tax, mut credited, mut offset, mut by_provider] = [0; 5];
     for refund in order.refunds.iter().filter(|refund| refund.voided.is_none()) {
         assert!(
             !refund.settled || order.refunded_to_wallet(refund) == Money::ZERO,
@@ -48,14 +48,23 @@ fn spent_from_wallet(order: &Order) -> i128 {
         refunded += refund.amount.to_units();
         tax += refund.tax.to_units();
         credited += refund.wallet_part.to_units();
+        offset += refund.offset.to_units();
+        if order.payment != Some(Payment::Wallet) && refund.failed.is_none() {
+            by_provider +=
+                refund.amount.to_units() - refund.wallet_part.to_units() - refund.offset.to_units();
+        }
     }
     let [total, wallet_part] = [order.total, order.wallet_part].map(Money::to_units);
     assert!(refunded <= total && tax <= order.tax().to_units(), "more is refunded than was paid");
-    assert!(refunded - credited <= total - wallet_part, "the provider pays back more than it took");
+    let paid_via = |via| order.payments.iter().filter(|it| it.via == via).map(|it| it.amount.0).sum::<i128>();
+    let by_card = if order.payment == Some(Payment::External) { total - wallet_part } else { 0 };
+    assert!(by_provider <= by_card + paid_via(Via::Provider), "the provider pays back more than it took");
     match order.state {
         OrderState::Released | OrderState::Expired => 0,
-        OrderState::Paid if order.payment == Some(Payment::Wallet) => total - refunded,
-        OrderState::Held | OrderState::Paid => wallet_part - credited,
+        OrderState::Paid if order.payment == Some(Payment::Wallet) => {
+            total - (refunded - offset) + paid_via(Via::Wallet)
+        }
+        OrderState::Held | OrderState::Paid => wallet_part - credited + paid_via(Via::Wallet),
     }
 }
 

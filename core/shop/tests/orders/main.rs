@@ -8,11 +8,13 @@
 //! - [`shop`] connects one payment shard to one stock shard, and [`conservation`] has the checks.
 //! - [`properties`] plays random scripts, and [`refund_tax`] plays the cases that the office shares.
 //! - [`rates`] compares random orders with rates, and their refunds, with a model in exact fractions.
+//! - [`debts`] compares random invoices, payments and failed refunds with a model of running balances.
 //! - [`corrections`] and [`staff`] check what scripts do not show: sums, indexes, actors and levels.
 
 mod commands;
 mod conservation;
 mod corrections;
+mod debts;
 mod properties;
 mod rates;
 mod refund_tax;
@@ -49,7 +51,9 @@ scripts!(
     locations,
     bounds,
     chargebacks,
-    voids
+    voids,
+    invoices,
+    disputes
 );
 
 #[test]

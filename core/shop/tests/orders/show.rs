@@ -2,8 +2,9 @@
 
 use crate::shop::Shop;
 use kassa_contract::currency::Currency;
-use kassa_contract::money::Money;
-use kassa_contract::orders::{Order, Payment, Refund};
+use kassa_contract::debts::Parts;
+use kassa_contract::money::{Money, SignedMoney};
+use kassa_contract::orders::{Order, Refund};
 use kassa_contract::request::Refusal;
 use kassa_contract::taxes::RatePart;
 use kassa_contract::v1::Declined;
@@ -58,6 +59,11 @@ pub fn refusal(refusal: &Refusal) -> String {
     {
         return format!("refused: TotalMismatch({total})");
     }
+    if let Refusal::V1(why) = refusal
+        && let Declined::TooManyPayments(outstanding) = **why
+    {
+        return format!("refused: TooManyPayments({outstanding})");
+    }
     let why = if let Refusal::V1(why) = refusal { format!("{why:?}") } else { format!("{refusal:?}") };
     format!("refused: {}", why.replace("\\u{1f}", "@"))
 }
@@ -79,6 +85,11 @@ fn summary(order: &Order) -> String {
     parts.extend(unless_zero("from the wallet", order.wallet_part));
     parts.extend(order.replaced_by.as_ref().map(|id| format!("replaced by {id}")));
     parts.extend(order.fulfilment().map(|it| format!("fulfilment {}", <&str>::from(it))));
+    let outstanding = order.outstanding();
+    parts.extend(
+        (outstanding != SignedMoney::ZERO || !order.payments.is_empty())
+            .then(|| format!("outstanding {outstanding}")),
+    );
     format!("order {}: {}", order.name.id, parts.join(", "))
 }
 
@@ -86,13 +97,12 @@ fn refund(order: &Order, refund: &Refund, number: u32) -> String {
     let mut parts = vec![money(refund.amount, order.currency)];
     parts.extend(unless_zero("tax", refund.tax));
     parts.extend(refund.taxes.iter().map(rate_part));
-    if order.payment == Some(Payment::External) && refund.wallet_part > Money::ZERO {
-        parts.push(format!(
-            "by the provider {}, to the wallet {}",
-            order.refunded_externally(refund),
-            refund.wallet_part
-        ));
+    let Parts { wallet, external, unpaid, .. } = refund.parts(order.payment);
+    if refund.wallet_part.max(unpaid) > Money::ZERO {
+        parts.push(format!("by the provider {external}, to the wallet {wallet}"));
     }
+    parts.extend(unless_zero("offset", unpaid));
+    parts.extend(refund.failed.as_ref().map(|_| "failed".to_owned()));
     parts.extend(refund.settled.then(|| "settled".to_owned()));
     parts.extend(refund.reference.clone());
     parts.extend(refund.voided.as_ref().map(|_| "voided".to_owned()));

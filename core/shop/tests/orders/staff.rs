@@ -5,7 +5,8 @@ use crate::shop::{CUSTOMER, Shop};
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    Correction, CorrectionRequest, Fingerprint, LineName, Locator, OrderName, RefundRequest, ShipmentRequest,
+    Correction, CorrectionRequest, Fingerprint, LineName, Locator, OrderName, PaymentRequest, RefundRequest,
+    ShipmentRequest, Via,
 };
 use kassa_contract::request::Op;
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Op, WalletAdjustment};
@@ -33,6 +34,18 @@ fn writes() -> Vec<Op> {
         V1Op::Correct(
             order(),
             CorrectionRequest { id: "s".into(), correction, if_version: None, actor: None },
+        ),
+        V1Op::RecordPayment(
+            order(),
+            PaymentRequest {
+                id: "p".into(),
+                amount: amount.into(),
+                via: Via::Other,
+                reason: String::new(),
+                reference: None,
+                if_version: None,
+                actor: None,
+            },
         ),
     ];
     let older = [
@@ -78,7 +91,7 @@ fn an_actor_is_dropped_below_level_4() {
         if let (Op::V1(op), Op::V1(named)) = (&op, &named) {
             assert_eq!(op.key(OpId(1)), named.key(OpId(1)));
         }
-        assert_eq!(named.clone().at_level(Level::CORRECTIONS).as_ref(), Some(&named));
+        assert_eq!(named.clone().at_level(op.level().max(Level::CORRECTIONS)).as_ref(), Some(&named));
         for level in [1, 2, 3].map(Level) {
             assert_eq!(named.clone().at_level(level).as_ref(), (op.level() <= level).then_some(&op));
         }

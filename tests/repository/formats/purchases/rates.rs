@@ -66,7 +66,7 @@ fn purchase(id: &str) -> Purchase {
 }
 
 impl Shop {
-    fn place_without_stock(&mut self, n: u64, purchase: Purchase) {
+    pub(super) fn place_without_stock(&mut self, n: u64, purchase: Purchase) {
         self.decide(Command::Place(ReservedPurchase {
             prices: purchase.lines.iter().filter_map(|line| line.unit_price).collect(),
             purchase: purchase.into(),

@@ -21,8 +21,8 @@ mod sales;
 
 pub(super) use open::DIRECTORY;
 
-use super::Payments;
 use super::orders::{self, ORDERS, OrderRecord};
+use super::{Outcome, Payments};
 use crate::context::{PAGE_BYTES_MAX, View};
 use crate::machine::{Records, decode, encode};
 use crate::record::{RECORD_VERSION, body};
@@ -129,7 +129,7 @@ impl Indexes {
 
     /// Continues to index the orders from before cluster level 3. Visits the next `count` orders, or fewer if they are
     /// large.
-    pub(super) fn backfill(&mut self, state: &mut State, count: usize) {
+    fn backfill(&mut self, state: &mut State, count: usize) {
         let Some(mut backfill) = self.backfill.take() else { return };
         let (after, mut bytes) = (backfill.passed.map(orders::key).unwrap_or_default(), 0);
         let mut records = scan(&*state, &[ORDERS], &after, count + 1).peekable();
@@ -164,10 +164,14 @@ impl Payments {
         self.indexes.as_ref().map_or(!self.has_orders, |indexes| indexes.backfill.is_none())
     }
 
-    /// Begins the indexes, unless the shard has them already.
-    pub(super) fn upgrade(&mut self) -> &mut Indexes {
+    /// Begins the indexes, unless the shard has them already. Then indexes up to `backfill` older orders.
+    pub(super) fn upgrade(&mut self, state: &mut State, backfill: Option<u16>) -> Outcome {
         let upgraded_at = self.ledger.head().time;
-        self.indexes.get_or_insert_with(|| Indexes::new(upgraded_at, self.has_orders))
+        let indexes = self.indexes.get_or_insert_with(|| Indexes::new(upgraded_at, self.has_orders));
+        if let Some(count) = backfill {
+            indexes.backfill(state, count.into());
+        }
+        Outcome::Acknowledged
     }
 
     /// Indexes one order of a restored shard, which then needs no `Backfill` commands. The caller must pass each order

@@ -10,18 +10,17 @@ use kassa_api::problem::{Code, Problem};
 use kassa_api::v1::{Pod, check_ledger, encode_answer, lists};
 use kassa_api::{REQUEST_WAIT, Shop};
 use kassa_books::backup::levels;
-use kassa_books::sales::{by_day, voids_by_day};
+use kassa_books::sales::by_day;
 use kassa_books::{Cluster, all_shards, report, shapes};
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
 use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Op, Outcome, Request};
-use kassa_contract::sales::SalesByCurrency;
+use kassa_contract::sales::{ByCurrency, DaySums};
 use kassa_protocols::ids::{OpId, Shard};
 use kassa_runtime::{Handle, clock};
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,34 +53,27 @@ async fn today(State(handle): State<Handle>) -> Result<Response, Problem> {
     let midnights = [now.day(), now.day() + 1].map(|day| LedgerTime(day * DAY_MS));
     let Sales { sales, sold, refunds, refunded } = report::today(&pod, now).await?;
     let by_currency = if level >= Level::COMMERCE {
-        by_day(&pod, &midnights).await?.days.remove(0)
+        by_day(&pod, &midnights, level).await?.days.remove(0)
     } else {
-        SalesByCurrency::new()
+        ByCurrency::new()
     };
-    let voids = if level >= Level::CORRECTIONS {
-        voids_by_day(&pod, &midnights).await?.days.remove(0)
-    } else {
-        SalesByCurrency::new()
-    };
-    let voided = voids.get(&None).map(|sums| sums.refunds).unwrap_or_default();
+    let voided = by_currency.get(&None).map(|sums| sums.voided.refunds).unwrap_or_default();
     // A sum stops counting at the largest amount.
     let exact = sold.max(refunded) < Money::MAX;
     let sums = json!({
         "time": shapes::time(now), "sales": sales, "sold": sold.to_string(), "refunds": refunds, "refunded": refunded.to_string(),
-        "voided": voided.to_string(), "exact": exact, "currencies": named_currencies(&by_currency, &voids),
+        "voided": voided.to_string(), "exact": exact, "currencies": named_currencies(&by_currency),
     });
     Ok(Json(sums).into_response())
 }
 
-/// The amounts of each named currency that had a sale, a refund or a void.
-fn named_currencies(sales: &SalesByCurrency, voids: &SalesByCurrency) -> Vec<Value> {
-    let currencies: BTreeSet<_> = sales.keys().chain(voids.keys()).flatten().copied().collect();
-    let amounts = currencies.into_iter().map(|currency| {
-        let [sums, voided] = [sales, voids].map(|it| it.get(&Some(currency)).copied().unwrap_or_default());
-        json!({
-            "currency": currency.to_string(), "sold": sums.sales.to_string(), "refunded": sums.refunds.to_string(),
+/// The amounts of each named currency that had a sale, a refund, a void or a payment.
+fn named_currencies(by_currency: &ByCurrency<DaySums>) -> Vec<Value> {
+    let amounts = by_currency.iter().filter_map(|(currency, DaySums { sales, voided, .. })| {
+        Some(json!({
+            "currency": (*currency)?.to_string(), "sold": sales.sales.to_string(), "refunded": sales.refunds.to_string(),
             "voided": voided.refunds.to_string(),
-        })
+        }))
     });
     amounts.collect()
 }

@@ -18,12 +18,12 @@ fn request_of<'a>(shop: &'a Shop, actor: &str) -> Option<&'a Record> {
     shop.history.get(actor.split_once('-')?.0.parse::<usize>().ok()?)
 }
 
-/// Checks that an entry names only the request that made it. Each correction needs an actor. So does each other change by
+/// Checks that an entry names only the request that made it. Each correction and each payment needs an actor. So does each other change by
 /// the staff, unless the cluster `was_upgraded` and may have had no actors yet.
 pub fn check(shop: &Shop, events: &[(Shard, Entry)], was_upgraded: bool) -> Result<(), String> {
     let is_right = |Posting { actor, change, .. }: &Posting| match actor {
         Some(actor) => request_of(shop, actor).is_some_and(|record| makes(&record.op, change)),
-        None => !is_correction(change) && (was_upgraded || !is_by_staff(change)),
+        None => !is_newer_than_actors(change) && (was_upgraded || !is_by_staff(change)),
     };
     let wrong = events.iter().filter_map(|(_, entry)| entry.posting()).find(|posting| !is_right(posting));
     wrong.map_or(Ok(()), |posting| Err(format!("an entry has the wrong actor: {posting:?}")))
@@ -44,7 +44,9 @@ pub fn count(shop: &Shop, events: &[(Shard, Entry)]) -> [(&'static str, u64); 3]
         }
         let Change::Decided(decision) = &posting.change else { continue };
         let request = match &decision.event {
-            OrderEvent::Refunded(it) | OrderEvent::RefundVoided(it) => it.request,
+            OrderEvent::Refunded(it) | OrderEvent::RefundVoided(it) | OrderEvent::RefundFailed(it) => {
+                it.request
+            }
             OrderEvent::Shipped(it) | OrderEvent::ShipmentVoided(it) | OrderEvent::ShipmentTracked(it) => {
                 it.request
             }
@@ -60,9 +62,14 @@ pub fn count(shop: &Shop, events: &[(Shard, Entry)]) -> [(&'static str, u64); 3]
     ]
 }
 
-fn is_correction(change: &Change) -> bool {
-    use OrderEvent::{RefundVoided, ShipmentTracked, ShipmentVoided};
-    matches!(change, Change::Decided(it) if matches!(it.event, RefundVoided(_) | ShipmentVoided(_) | ShipmentTracked(_)))
+/// Whether only a cluster that records actors can make the change.
+fn is_newer_than_actors(change: &Change) -> bool {
+    use OrderEvent::*;
+    let Change::Decided(it) = change else { return false };
+    matches!(
+        it.event,
+        RefundVoided(_) | RefundFailed(_) | ShipmentVoided(_) | ShipmentTracked(_) | PaymentRecorded(_)
+    )
 }
 
 fn is_by_staff(change: &Change) -> bool {
@@ -102,8 +109,10 @@ fn decides(op: &V1Op, event: &OrderEvent) -> bool {
     match (op, event) {
         (V1Op::Refund(_, asked), OrderEvent::Refunded(it)) => asked.id == it.id,
         (V1Op::Ship(_, asked), OrderEvent::Shipped(it)) => asked.id == it.id,
+        (V1Op::RecordPayment(_, asked), OrderEvent::PaymentRecorded(it)) => asked.id == it.id,
         (V1Op::Correct(_, asked), _) => match (&asked.correction, event) {
-            (Correction::VoidRefund { .. }, OrderEvent::RefundVoided(it)) => asked.id == it.id,
+            (Correction::VoidRefund { .. }, OrderEvent::RefundVoided(it))
+            | (Correction::FailRefund { .. }, OrderEvent::RefundFailed(it)) => asked.id == it.id,
             (Correction::VoidShipment { .. }, OrderEvent::ShipmentVoided(it))
             | (Correction::Track { .. }, OrderEvent::ShipmentTracked(it)) => asked.id == it.id,
             _ => false,

@@ -174,6 +174,9 @@ impl World {
         if self.has_level(Level::TAX_RATES) {
             self.clients.workload.open_rates();
         }
+        if self.has_level(Level::DEBTS) {
+            self.clients.workload.open_debts();
+        }
         let next = self.clients.workload.next(client, quiet, self.now_us, &mut self.rng);
         let Some(record) = next else {
             self.clients.idle[client] = true;

@@ -1,9 +1,9 @@
-//! Helpers for the tests of holds that run pods in lockstep.
+//! Helpers for the tests of orders that run pods in lockstep.
 
 use crate::scenario::{Commit, LONG_LOG, Replication, Scenario};
 use crate::steps::Steps;
-use kassa_contract::money::Money;
-use kassa_contract::orders::{Locator, Order, OrderName, Purchase, PurchaseLine, Terms};
+use kassa_contract::money::{Money, SignedMoney};
+use kassa_contract::orders::{Locator, Order, OrderName, PaymentRequest, Purchase, PurchaseLine, Terms, Via};
 use kassa_contract::request::{Answer, ItemId, Op};
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Answer, V1Op};
 
@@ -34,6 +34,12 @@ pub fn purchase(name: &OrderName, items: &[ItemId], terms: Terms) -> Purchase {
     let line =
         |sku: &ItemId| PurchaseLine { sku: sku.clone(), quantity: 1, stock: true, ..Default::default() };
     Purchase { name: name.clone(), lines: items.iter().map(line).collect(), terms, ..Purchase::default() }
+}
+
+/// A payment of a whole amount.
+pub fn payment(id: &str, amount: i128, via: Via) -> PaymentRequest {
+    let (id, amount) = (id.into(), SignedMoney(amount * Money::whole(1).to_units()));
+    PaymentRequest { id, amount, via, reason: String::new(), reference: None, if_version: None, actor: None }
 }
 
 impl Steps {

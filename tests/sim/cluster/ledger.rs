@@ -171,7 +171,7 @@ impl World {
         // Lift the limit on link queues, which some tests set below the size of one ledger read.
         self.net.backlog_bytes_max = None;
         let (auditor, parts) = (Auditor(self.port(true), Rc::clone(&self.seen)), self.parts());
-        let has_indexes = self.pods.iter().any(|pod| pod.level() >= Some(Level::COMMERCE));
+        let level = self.pods.iter().filter_map(|pod| pod.level()).fold(Level::LEDGER, Level::max);
         self.spawn(async move {
             let Auditor(port, seen) = &auditor;
             for part in parts {
@@ -179,10 +179,10 @@ impl World {
             }
             auditor.audit().await?;
             check_accounts(port, seen).await?;
-            if has_indexes {
+            if level >= Level::COMMERCE {
                 let orders = finding::orders_at(&seen.events.borrow(), None);
                 finding::await_backfill(port).await;
-                finding::check(port, orders).await?;
+                finding::check(port, orders, level).await?;
             }
             check_cuts(port, seen).await
         });

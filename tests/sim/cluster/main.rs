@@ -40,6 +40,7 @@ mod clocks;
 mod conditions;
 mod copied;
 mod counts;
+mod debts;
 mod disk;
 mod distant;
 mod expected;

@@ -15,6 +15,7 @@ use kassa_books::backup::{self, restore::Tables};
 use kassa_books::recovery::{self, Plan, Repairs};
 use kassa_books::{Cluster, audit::audit, pages};
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp};
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     LineName, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine, RefundRequest, Returned, Terms,
@@ -255,7 +256,7 @@ impl Shop {
     fn check_held_units(&self) -> Vec<String> {
         let verdict = at_once(audit(self, |_, _| {})).expect("the shards answer");
         let states = [OrderState::Held, OrderState::Paid, OrderState::Released, OrderState::Expired];
-        at_once(crate::finding::check(self, states.map(|state| self.orders(state)).concat()))
+        at_once(crate::finding::check(self, states.map(|state| self.orders(state)).concat(), Level::HIGHEST))
             .expect("the indexes are right");
         let holds = self.orders(OrderState::Held);
         for item in ITEMS {

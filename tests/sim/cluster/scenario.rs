@@ -83,7 +83,7 @@ pub struct Scenario {
     pub has_readers: bool,
     /// Whether clients also use `/v1`, once there is a ledger.
     pub uses_v1: bool,
-    /// Whether clients that use `/v1` also use the writes of cluster levels 3 and 4, once the cluster has them.
+    /// Whether clients that use `/v1` also use the writes from cluster level 3 on, once the cluster has them.
     pub uses_commerce: bool,
     /// Whether all clients send at the same moment to the same pod, instead of independently.
     pub bursts: bool,
@@ -314,6 +314,7 @@ impl Scenario {
             .maybe_formed_at(Level::COMMERCE, rng)
             .maybe_formed_at(Level::CORRECTIONS, rng)
             .maybe_formed_at(Level::LOOKUPS, rng)
+            .maybe_formed_at(Level::TAX_RATES, rng)
     }
 
     /// In half of the seeds, rounds overlap syncs. Those seeds get slower disks, because a real pod overlaps only on a slow disk.

@@ -188,7 +188,7 @@ impl Totals {
             self.slowest.0
         );
         if !self.checked.commerce.is_empty() {
-            println!("of cluster levels 3 and 4: {:?}", self.checked.commerce);
+            println!("from cluster level 3 on: {:?}", self.checked.commerce);
         }
     }
 

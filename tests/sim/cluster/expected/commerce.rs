@@ -99,9 +99,10 @@ fn decide(order: &mut Order, decision: &Decision) {
         OrderEvent::Extended(until) => order.expires_at = Some(until),
         OrderEvent::Refunded(refund) => order.refunds.push(refund),
         OrderEvent::Shipped(shipment) => order.shipments.push(shipment),
-        OrderEvent::RefundVoided(voided) => {
-            let original = order.refunds.iter_mut().find(|it| it.id == voided.id);
-            *original.expect("a void follows its refund") = voided;
+        OrderEvent::PaymentRecorded(payment) => order.payments.push(payment),
+        OrderEvent::RefundVoided(corrected) | OrderEvent::RefundFailed(corrected) => {
+            let original = order.refunds.iter_mut().find(|it| it.id == corrected.id);
+            *original.expect("a correction follows its refund") = corrected;
         }
         OrderEvent::ShipmentVoided(corrected) | OrderEvent::ShipmentTracked(corrected) => {
             let original = order.shipments.iter_mut().find(|it| it.id == corrected.id);

@@ -3,6 +3,7 @@
 //! That list is rebuilt from the feed, which is itself checked against the clients' answers. `seasons` checks long histories, which a
 //! seed is too short for.
 
+mod debts;
 mod seasons;
 
 use crate::readers::Port;
@@ -13,7 +14,7 @@ use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::level::Level;
 use kassa_contract::orders::{Order, OrderName, OrderState, Ref};
 use kassa_contract::request::UserId;
-use kassa_contract::sales::{SalesByCurrency, SalesSums};
+use kassa_contract::sales::{ByCurrency, DaySums, PeriodSums};
 use kassa_contract::search::{Awaited, OrderFilter, OrderIndex, OrderSearch, SortKey};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_shop::ledger::{Change, Entry};
@@ -62,14 +63,14 @@ pub async fn await_backfill(port: &Port) {
 /// A restore builds the indexes at once from cluster level 3 on, and must not build any below that level.
 pub async fn check_restored(restored: &Restored, orders: Vec<Order>) -> Result<(), String> {
     if restored.level >= Level::COMMERCE {
-        return check(restored, orders).await;
+        return check(restored, orders, restored.level).await;
     }
     let has_indexes = restored.payment.borrow().iter().any(|shard| shard.machine.is_upgraded());
     if has_indexes { Err(format!("a restore to level {} has indexes", restored.level)) } else { Ok(()) }
 }
 
-/// Checks each kind of search, and the sales of all days, in an idle cluster that has exactly these orders.
-pub async fn check(cluster: &impl Cluster, mut orders: Vec<Order>) -> Result<(), String> {
+/// Checks each kind of search, and the sales of all days, in an idle cluster that has this level and exactly these orders.
+pub async fn check(cluster: &impl Cluster, mut orders: Vec<Order>, level: Level) -> Result<(), String> {
     orders.sort_by_cached_key(|order| (Reverse(order.created_at), Ref::of(&order.name)));
     let all = OrderFilter::default;
     let expect = async |filter: OrderFilter, is_wanted: &dyn Fn(&Order) -> bool| {
@@ -99,16 +100,14 @@ pub async fn check(cluster: &impl Cluster, mut orders: Vec<Order>) -> Result<(),
         expect(OrderFilter { reference: reference.clone(), ..all() }, &|it| it.reference == *reference)
             .await?;
     }
-    if has_level_4(&orders) {
+    if level >= Level::CORRECTIONS {
         check_oldest_first(cluster, &orders).await?;
     }
-    check_sales(cluster, &orders, 0).await?;
-    check_sales(cluster, &orders, orders.len() as u64 % 96).await
-}
-
-/// Whether the orders prove that their cluster has level 4.
-fn has_level_4(orders: &[Order]) -> bool {
-    orders.iter().any(|order| order.level() >= Level::CORRECTIONS)
+    if level >= Level::DEBTS {
+        check_outstanding(cluster, &orders).await?;
+    }
+    check_sales(cluster, &orders, level, 0).await?;
+    check_sales(cluster, &orders, level, orders.len() as u64 % 96).await
 }
 
 /// Returns the number of orders found.
@@ -136,54 +135,68 @@ async fn check_oldest_first(cluster: &impl Cluster, newest_first: &[Order]) -> R
     check_search(cluster, &search, orders.filter(has_item).collect()).await.map(drop)
 }
 
-/// Checks the sums of every day with a sale, a refund or a void, in a zone whose days begin so many quarters of an hour before
-/// those of UTC. A void counts on its own day, and changes no sum of sales or refunds.
-async fn check_sales(cluster: &impl Cluster, orders: &[Order], zone_quarters: u64) -> Result<(), String> {
-    let mut sold = Days { offset_ms: zone_quarters * QUARTER_MS, sums: BTreeMap::new() };
-    let mut voided = sold.clone();
+/// Checks the list of debts from both of its ends, and together with a condition that has an index of its own.
+async fn check_outstanding(cluster: &impl Cluster, newest_first: &[Order]) -> Result<(), String> {
+    let mut search = OrderSearch { is_outstanding: true, ..OrderSearch::default() };
+    let owing = newest_first.iter().filter(|order| debts::has_debt(order));
+    let count = check_search(cluster, &search, owing.clone().collect()).await?;
+    check_size(cluster, Awaited::Money, count).await?;
+    search.oldest_first = true;
+    check_search(cluster, &search, owing.clone().rev().collect()).await?;
+    search.filter.awaits = Some(Awaited::Shipment);
+    let to_ship = owing.rev().filter(|order| !order.committed_units().is_empty());
+    check_search(cluster, &search, to_ship.collect()).await.map(drop)
+}
+
+/// Checks the sums of every day on which an order has changed, in a zone whose days begin so many quarters of an hour before
+/// those of UTC. A void, a failure and a payment count on their own days, and change no sum of sales or refunds.
+async fn check_sales(
+    cluster: &impl Cluster,
+    orders: &[Order],
+    level: Level,
+    zone_quarters: u64,
+) -> Result<(), String> {
+    let mut days = Days { offset_ms: zone_quarters * QUARTER_MS, sums: BTreeMap::new() };
     for order in orders.iter().filter(|order| order.state == OrderState::Paid) {
-        sold.at(order.captured_at.unwrap_or(order.created_at), order).add_sale(order);
+        days.at(order.captured_at.unwrap_or(order.created_at), order).sales.add_sale(order);
         for refund in &order.refunds {
-            sold.at(refund.time, order).add_refund(order, refund);
+            days.at(refund.time, order).sales.add_refund(order, refund);
             if let Some(void) = &refund.voided {
-                voided.at(void.time, order).add_refund(order, refund);
+                days.at(void.time, order).voided.add_refund(order, refund);
             }
         }
+        for (time, sums) in debts::sums_by_time(order) {
+            days.at(time, order).debts.include(&sums);
+        }
     }
-    sold.compare("sales", async |midnights| sales::by_day(cluster, midnights).await).await?;
-    voided.compare("voids", async |midnights| sales::voids_by_day(cluster, midnights).await).await
+    days.compare(cluster, level).await
 }
 
 /// The sums that a report should have for each day of one time zone.
-#[derive(Clone)]
 struct Days {
     offset_ms: u64,
-    sums: BTreeMap<u64, SalesByCurrency>,
+    sums: BTreeMap<u64, ByCurrency<DaySums>>,
 }
 
 impl Days {
-    fn at(&mut self, time: LedgerTime, order: &Order) -> &mut SalesSums {
+    fn at(&mut self, time: LedgerTime, order: &Order) -> &mut DaySums {
         self.sums.entry((time.0 + self.offset_ms) / DAY_MS).or_default().entry(order.currency).or_default()
     }
 
-    async fn compare(
-        self,
-        what: &str,
-        report: impl AsyncFn(&[LedgerTime]) -> Result<sales::DailySales, Error>,
-    ) -> Result<(), String> {
+    async fn compare(self, cluster: &impl Cluster, level: Level) -> Result<(), String> {
         let Self { offset_ms, sums: mut wanted } = self;
         // Wrong clocks may have put the orders decades apart, so each report begins at the next day that is left.
         while let Some(&first) = wanted.keys().next() {
             let last = wanted.range(first..first + 92).next_back().map_or(first, |(day, _)| *day);
             let midnights: Vec<_> =
                 (first..=last + 1).map(|day| LedgerTime((day * DAY_MS).saturating_sub(offset_ms))).collect();
-            let report = report(&midnights).await.map_err(failed)?;
+            let report = sales::by_day(cluster, &midnights, level).await.map_err(failed)?;
             for (day, found) in (first..).zip(report.days) {
                 let mut sums = wanted.remove(&day).unwrap_or_default();
                 sums.retain(|_, sums| *sums != Default::default());
                 if found != sums || report.truncated {
                     return Err(format!(
-                        "the {what} of day {day} at +{offset_ms} ms are {found:?}, and should be {sums:?}"
+                        "the sums of day {day} at +{offset_ms} ms are {found:?}, and should be {sums:?}"
                     ));
                 }
             }

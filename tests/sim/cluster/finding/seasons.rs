@@ -3,14 +3,16 @@
 
 use super::{QUARTER_MS, check, check_sales};
 use crate::disk::Disk;
+use crate::holds::payment;
 use futures_util::FutureExt;
 use kassa_books::Cluster;
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     Correction, CorrectionRequest, Locator, Order, OrderName, Purchase, PurchaseLine, RefundRequest,
-    ShipmentRequest, Terms,
+    ShipmentRequest, Terms, Via,
 };
 use kassa_protocols::ids::{Ballot, Module, Shard, ShardNo, TxnId};
 use kassa_protocols::tables::State;
@@ -89,7 +91,11 @@ fn purchase(n: u32, now: LedgerTime, rng: &mut ChaCha8Rng) -> Command {
     let purchase = Purchase {
         name: name(n),
         lines: vec![PurchaseLine { sku: "MUG".into(), quantity: 2, stock: true, ..Default::default() }],
-        terms: if rng.random_bool(0.5) { Terms::Hold { seconds: 60 } } else { Terms::External { reference } },
+        terms: match rng.random_range(0..6) {
+            0..3 => Terms::Hold { seconds: 60 },
+            3 if n > OLDER => Terms::Invoice { reference, due_at: None },
+            _ => Terms::External { reference },
+        },
         currency: rng.random_bool(0.8).then(|| Currency([b'X', b'X', rng.random_range(b'A'..=b'L')])),
         ship: rng.random_bool(0.7),
         ..Default::default()
@@ -123,9 +129,29 @@ fn void(order: &Order) -> Option<Command> {
         order.refunds.first().map(|it| (&it.id, Correction::VoidRefund { reason: String::new() }));
     let of_shipment =
         order.shipments.first().map(|it| (&it.id, Correction::VoidShipment { reason: String::new() }));
-    let (id, correction) = of_refund.or(of_shipment)?;
-    let request = CorrectionRequest { id: id.clone(), correction, if_version: None, actor: None };
-    Some(Command::Correct { order: Locator::Name(order.name.clone()), request: request.into() })
+    of_refund.or(of_shipment).map(|(id, correction)| correct(order, id, correction))
+}
+
+fn correct(order: &Order, id: &str, correction: Correction) -> Command {
+    let request = CorrectionRequest { id: id.into(), correction, if_version: None, actor: None };
+    Command::Correct { order: Locator::Name(order.name.clone()), request: request.into() }
+}
+
+/// Fails the order's last refund, pays all that is outstanding, or records a payment that opens a debt.
+fn change_debt(order: &Order, rng: &mut ChaCha8Rng) -> Command {
+    if let Some(refund) = order
+        .refunds
+        .last()
+        .filter(|it| it.failed.is_none() && it.voided.is_none() && it.offset == Money::ZERO)
+    {
+        return correct(order, &refund.id, Correction::FailRefund { reason: String::new() });
+    }
+    let via = [Via::Provider, Via::Wallet, Via::Other][rng.random_range(0..3)];
+    let mut asked = payment(&order.payments.len().to_string(), -2, via);
+    if order.outstanding().0 != 0 {
+        asked.amount = order.outstanding();
+    }
+    Command::RecordPayment { order: Locator::Name(order.name.clone()), payment: asked.into() }
 }
 
 #[test]
@@ -149,6 +175,10 @@ fn months_of_orders_are_found_and_summed_in_every_zone() {
             if let Some(command) = void(&shop.orders[&name(corrected)]) {
                 shop.run(corrected, &command);
             }
+            for changed in [(); 2].map(|()| rng.random_range(0..=n)) {
+                shop.run(changed, &Command::Clock(now));
+                shop.run(changed, &change_debt(&shop.orders[&name(changed)], &mut rng));
+            }
         }
         if rng.random_bool(0.02) {
             let [restarting, steady] = shop.shard_of(n);
@@ -163,11 +193,17 @@ fn months_of_orders_are_found_and_summed_in_every_zone() {
 
     let orders: Vec<Order> = shop.orders.values().cloned().collect();
     assert_eq!(orders.len(), ORDERS as usize);
-    assert!(orders.iter().map(Order::correction_count).sum::<usize>() > 100, "hardly a void");
+    let refunds = || orders.iter().flat_map(|order| &order.refunds);
+    assert!(orders.iter().map(Order::correction_count).sum::<usize>() > 100, "hardly a correction");
+    assert!(
+        refunds().filter(|it| it.failed.is_some() && it.voided.is_some()).count() > 10,
+        "hardly a void of a failed refund"
+    );
+    assert!(orders.iter().filter(|order| order.payments.len() > 1).count() > 100, "hardly a second payment");
     for zone_quarters in (1..96).step_by(3) {
-        check_sales(&shop, &orders, zone_quarters).now_or_never().unwrap().unwrap();
+        check_sales(&shop, &orders, Level::HIGHEST, zone_quarters).now_or_never().unwrap().unwrap();
     }
-    check(&shop, orders).now_or_never().unwrap().unwrap();
+    check(&shop, orders, Level::HIGHEST).now_or_never().unwrap().unwrap();
     for replicas in shop.shards.get_mut() {
         replicas.iter_mut().for_each(Replica::restart);
         assert!(replicas[0].state.scan(&[]) == replicas[1].state.scan(&[]), "the replicas differ");

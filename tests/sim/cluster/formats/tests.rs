@@ -4,8 +4,11 @@ use super::*;
 use kassa_contract::items::Listing;
 use kassa_contract::ledger::{Balance, Chain, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Locator, Order, OrderName, Purchase, PurchaseLine, Refund, Shipment};
+use kassa_contract::orders::{
+    Locator, Order, OrderName, Payment, Purchase, PurchaseLine, Refund, Shipment, Terms, Via,
+};
 use kassa_contract::request::{Op, Outcome};
+use kassa_contract::search::{Awaited, OrderIndex};
 use kassa_contract::v1::{Declined, V1Op};
 use kassa_node::CallKind;
 use kassa_protocols::ids::{Incarnation, PodId};
@@ -35,6 +38,10 @@ fn requests_and_refusals_have_their_levels() {
     assert_eq!(level_of(&CallKind::Cluster(cluster::Command::Zone { pod: PodId(0), zone: None })), 4);
     assert_eq!(level_of(&Op::Lookup(Module::Stock, [].into())), 5);
     assert_eq!(of_purchase(Purchase { tax_region: Some("FR".into()), ..Purchase::default() }), 6);
+    let terms = Terms::Invoice { reference: None, due_at: None };
+    assert_eq!(of_purchase(Purchase { terms, ..Purchase::default() }), 7);
+    assert_eq!(level_of(&crate::holds::payment("a", 1, Via::Other)), 7);
+    assert_eq!([Awaited::Shipment, Awaited::Money].map(|it| level_of(&OrderIndex::Open(it))), [3, 7]);
 
     let refusals = [Declined::StockBehind, Declined::TooManyLocations, Declined::RefundNotFound];
     assert_eq!(refusals.map(|why| level_of(&Outcome::Refused(why.into()))), [2, 3, 4]);
@@ -59,6 +66,12 @@ fn entries_in_a_page_have_their_levels() {
     assert_eq!(
         of_event(OrderEvent::Refunded(Refund { taxes: vec![Default::default()], ..Refund::default() })),
         6
+    );
+    assert_eq!(of_event(OrderEvent::Refunded(Refund { offset: Money::whole(1), ..Refund::default() })), 7);
+    assert_eq!(of_event(OrderEvent::RefundFailed(Refund::default())), 7);
+    assert_eq!(
+        of_change(Change::Placed(Order { payment: Some(Payment::Invoice), ..Order::default() }.into())),
+        7
     );
 
     assert_eq!(of_change(Change::Placed(Order { ship: true, ..Order::default() }.into())), 3);

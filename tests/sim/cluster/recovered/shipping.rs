@@ -1,5 +1,6 @@
 //! Tests of `kassa recover` with committed units, locations, replaced holds and wallet parts.
 
+mod debts;
 mod voids;
 
 use super::*;

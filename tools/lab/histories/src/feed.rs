@@ -7,7 +7,7 @@ use super::v1::{stock_adjustment, units_shown, wallet_currency};
 use kassa_contract::items::split_account;
 use kassa_contract::money::Money;
 use kassa_contract::money::parse_signed;
-use kassa_contract::orders::{Order, Payment};
+use kassa_contract::orders::{Order, Payment, Via};
 use kassa_contract::request::{Answer, Op, Outcome};
 use kassa_contract::v1::{Recount, V1Answer};
 use kassa_protocols::collect::CollectTree;
@@ -36,6 +36,8 @@ struct Entry {
     currency_balance: Option<String>,
     external_amount: Option<String>,
     settled_amount: Option<String>,
+    offset_amount: Option<String>,
+    outstanding_delta: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -56,27 +58,35 @@ pub struct Summary {
     carts_paid: BTreeSet<String>,
     /// How many events each order of a customer has.
     orders: BTreeMap<String, u64>,
-    provider: ProviderRefunds,
+    /// What is outstanding on each order that has a debt.
+    debts: BTreeMap<String, i128>,
+    provider: ProviderMoney,
 }
 
-/// The money that has gone back to a customer through the provider, without voided refunds. All currencies are added up.
+/// The money that has gone through the provider since a customer's sales, without voided or failed refunds. All currencies are
+/// added up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct ProviderRefunds {
+struct ProviderMoney {
     /// What the shop's program is told to pay.
     payable: i128,
     /// What the provider has given back by itself.
     settled: i128,
+    /// The sum of the payments, which is negative if the provider has taken money from the shop.
+    payments: i128,
 }
 
-impl ProviderRefunds {
+impl ProviderMoney {
     fn follow(&mut self, entry: &Entry) {
-        let [external, settled] = [&entry.external_amount, &entry.settled_amount]
-            .map(|text| text.as_deref().and_then(parse_signed).unwrap_or(0));
+        let [external, settled, offset] =
+            [&entry.external_amount, &entry.settled_amount, &entry.offset_amount]
+                .map(|text| or_zero(text.as_deref()));
         let (payable, settled) = match entry.kind.as_str() {
-            // A program that knows nothing of settled refunds pays all that the wallet did not get.
-            "order.refunded" | "order.credited" => (external + settled, 0),
+            // An older program pays all that the wallet did not get, unless the entry's kind tells it otherwise.
+            "order.refunded" => (external + settled + offset, 0),
+            "order.credited" => (external + settled, 0),
             "order.refund_settled" => (external, settled),
-            "order.refund_voided" => (-external, -settled),
+            "order.refund_voided" | "order.refund_failed" => (-external, -settled),
+            "order.payment_recorded" => return self.payments += external,
             _ => return,
         };
         self.payable += payable;
@@ -84,11 +94,17 @@ impl ProviderRefunds {
     }
 
     fn add(&mut self, order: &Order) {
-        for refund in order.refunds.iter().filter(|it| it.voided.is_none()) {
+        for refund in order.refunds.iter().filter(|it| it.voided.is_none() && it.failed.is_none()) {
             let sum = if refund.settled { &mut self.settled } else { &mut self.payable };
-            *sum += refund.amount.to_units() - refund.wallet_part.to_units();
+            *sum += refund.amount.to_units() - refund.wallet_part.to_units() - refund.offset.to_units();
         }
+        self.payments +=
+            order.payments.iter().filter(|it| it.via == Via::Provider).map(|it| it.amount.0).sum::<i128>();
     }
+}
+
+fn or_zero(amount: Option<&str>) -> i128 {
+    amount.and_then(parse_signed).unwrap_or(0)
 }
 
 /// Accounts by the subject of their events.
@@ -139,6 +155,9 @@ impl Mirror {
             self.wrong.push(wrong(&subject, &format!("does not continue a currency's balance: {data:?}")));
         }
         account.provider.follow(&data);
+        if let Some(order) = &data.order {
+            account.add_debt(&order.id, or_zero(data.outstanding_delta.as_deref()));
+        }
         if data.kind.ends_with(".adjusted") {
             account.adjust(delta.unwrap_or_default());
         }
@@ -170,8 +189,15 @@ impl Mirror {
 }
 
 impl Summary {
-    const fn amounts(&self) -> (i128, u64, &BTreeMap<String, i128>, ProviderRefunds) {
-        (self.balance, self.committed, &self.balances, self.provider)
+    const fn amounts(&self) -> (i128, u64, [&BTreeMap<String, i128>; 2], ProviderMoney) {
+        (self.balance, self.committed, [&self.balances, &self.debts], self.provider)
+    }
+
+    fn add_debt(&mut self, order: &str, delta: i128) {
+        let outstanding = self.debts.remove(order).unwrap_or(0) + delta;
+        if outstanding != 0 {
+            self.debts.insert(order.to_owned(), outstanding);
+        }
     }
 
     /// Applies an entry in a named currency. `None` if its balance does not follow from its delta.
@@ -228,7 +254,8 @@ pub fn told(shop: &Shop) -> Summaries {
     accounts
 }
 
-/// Adds the final balances in named currencies, the units at each location, the provider's refunds, and the committed units.
+/// Adds the final balances in named currencies, the units at each location, the provider's money, the debts, and the
+/// committed units.
 fn add_final_accounts(shop: &Shop, accounts: &mut Summaries) {
     let mut orders = BTreeMap::new();
     for record in shop.history.iter().filter(|record| record.last) {
@@ -249,8 +276,12 @@ fn add_final_accounts(shop: &Shop, accounts: &mut Summaries) {
             _ => {}
         }
     }
-    for order in orders.values().filter(|order| order.payment == Some(Payment::External)) {
-        accounts.entry(format!("customers/{}", order.name.customer)).or_default().provider.add(order);
+    for order in orders.values().filter(|order| order.payment.is_some()) {
+        let account = accounts.entry(format!("customers/{}", order.name.customer)).or_default();
+        account.add_debt(order.name.id.as_str(), order.outstanding().0);
+        if order.payment == Some(Payment::External) {
+            account.provider.add(order);
+        }
     }
     for (id, committed) in orders.values().flat_map(|order| order.committed_units()) {
         let account = accounts.entry(stock_subject(split_account(&id.0))).or_default();

@@ -21,7 +21,7 @@ pub struct Report {
     pub undecided: u64,
     /// The number of users and items whose final balance was compared with the sum of their changes.
     pub sums: u64,
-    /// How often each write and refusal of cluster levels 3 and 4 occurred. Empty if clients used none.
+    /// How often each write and refusal from cluster level 3 on occurred. Empty if clients used none.
     pub commerce: BTreeMap<&'static str, u64>,
     #[serde(skip)]
     pub wrong: Vec<Wrong>,

@@ -17,7 +17,7 @@
 //! - `lookups` checks the ids and the versions that lookups of items and customers show.
 //! - `sums` checks that no money and no units appeared or vanished.
 //! - [`feed`] checks that the ledger's events agree with the answers.
-//! - [`v1`] extends the checks to purchases, holds, shipments, refunds and corrections. Elsewhere, an "order" is mostly a
+//! - [`v1`] extends the checks to purchases, holds, shipments, refunds, payments and corrections. Elsewhere, an "order" is mostly a
 //!   cart of the older routes.
 
 #![allow(clippy::wildcard_enum_match_arm, reason = "the books look for a few of many operations and answers")]

@@ -6,6 +6,7 @@
 
 mod commerce;
 mod corrections;
+mod debts;
 mod learn;
 mod rates;
 mod v1;
@@ -84,6 +85,7 @@ pub struct Workload {
     /// Whether clients may use the writes of cluster level 4.
     has_corrections: bool,
     has_rates: bool,
+    has_debts: bool,
 }
 
 impl Workload {
@@ -106,6 +108,7 @@ impl Workload {
             commerce: None,
             has_corrections: false,
             has_rates: false,
+            has_debts: false,
         };
         workload.plan_reload();
         let items = plan.items.min(MADE_ITEMS_MAX);

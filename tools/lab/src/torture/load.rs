@@ -181,6 +181,9 @@ impl Load {
             if self.level.get() >= Level::TAX_RATES {
                 workload.open_rates();
             }
+            if self.level.get() >= Level::DEBTS {
+                workload.open_debts();
+            }
         }
         let client = |slot| self.client(&scene, slot);
         tokio::join!(client(0), client(1), client(2), client(3));

@@ -1,11 +1,11 @@
-//! The operations of `/v1` as HTTP. A request has a field of cluster level 3 or 4 only if it uses that field, so that a cluster of a
+//! The operations of `/v1` as HTTP. A request has a field of a later cluster level only if it uses that field, so that a cluster of a
 //! lower level accepts all other requests.
 
 mod answers;
 
 pub(super) use answers::{accounts, outcome};
 
-use kassa_contract::ledger::AccountId;
+use kassa_contract::ledger::{AccountId, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     Correction, CorrectionRequest, LineName, Locator, OrderName, Purchase, RefundRequest, Terms,
@@ -60,9 +60,14 @@ pub(super) fn request(op: &V1Op) -> (&'static str, String, Option<Value>) {
         }
         V1Op::Correct(order, it) => correction(&path(order), it),
         V1Op::Extend(order, until) => {
-            let until =
-                jiff::Timestamp::from_millisecond(until.0.cast_signed()).expect("a time near an answer's");
-            ("POST", format!("{}/extend", path(order)), json!({"expires_at": until.to_string()}))
+            ("POST", format!("{}/extend", path(order)), json!({"expires_at": time(*until)}))
+        }
+        V1Op::RecordPayment(order, it) => {
+            let body = with(
+                json!({"amount": it.amount.to_string(), "via": <&str>::from(it.via), "reason": it.reason}),
+                json!({"reference": it.reference, "if_version": it.if_version}),
+            );
+            ("PUT", format!("{}/payments/{}", path(order), it.id), body)
         }
     };
     (method, format!("/v1/{path}"), Some(body).filter(|body| !body.is_null()))
@@ -76,13 +81,14 @@ pub(super) fn lookup_path(module: Module, ids: &[AccountId]) -> String {
 
 fn correction(order: &str, asked: &CorrectionRequest) -> (&'static str, String, Value) {
     let CorrectionRequest { id, correction, if_version, .. } = asked;
-    let void = |list, reason| {
+    let post = |list, verb, reason| {
         let body = with(json!({"reason": reason}), json!({"if_version": if_version}));
-        ("POST", format!("{order}/{list}/{id}/void"), body)
+        ("POST", format!("{order}/{list}/{id}/{verb}"), body)
     };
     match correction {
-        Correction::VoidRefund { reason } => void("refunds", reason),
-        Correction::VoidShipment { reason } => void("shipments", reason),
+        Correction::VoidRefund { reason } => post("refunds", "void", reason),
+        Correction::FailRefund { reason } => post("refunds", "fail", reason),
+        Correction::VoidShipment { reason } => post("shipments", "void", reason),
         Correction::Track { reference } => {
             ("PUT", format!("{order}/shipments/{id}/reference"), json!({"reference": reference}))
         }
@@ -110,6 +116,10 @@ fn unless_default<T: Default + PartialEq>(value: &T) -> Option<&T> {
 
 fn text(value: Option<impl ToString>) -> Option<String> {
     value.map(|it| it.to_string())
+}
+
+fn time(LedgerTime(ms): LedgerTime) -> String {
+    jiff::Timestamp::from_millisecond(ms.cast_signed()).expect("the workload's times are near").to_string()
 }
 
 fn of_item(row: &ItemRow) -> Value {
@@ -154,6 +164,9 @@ fn of_purchase(it: &Purchase) -> Value {
         Terms::Wallet => json!({"payment": "wallet"}),
         Terms::External { reference } => json!({"payment": "external", "reference": reference}),
         Terms::Hold { seconds } => json!({"payment": "external", "hold_seconds": seconds}),
+        Terms::Invoice { reference, due_at } => {
+            json!({"payment": "invoice", "reference": reference, "due_at": due_at.map(time)})
+        }
     };
     let fields = json!({
         "lines": lines.collect::<Value>(),

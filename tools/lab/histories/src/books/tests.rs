@@ -1,6 +1,7 @@
 //! Tests that wrong answers are found, both single ones and those that contradict others.
 
 mod corrections;
+mod debts;
 
 use super::*;
 use crate::shop::{ItemInfo, Key, OrderInfo};

@@ -31,7 +31,10 @@ impl User {
                 extended.order.expires_at = Some(until);
                 *hold = Arc::new(extended);
             }
-            Effect::Ship(_, shown) | Effect::Refund(_, shown) | Effect::Correct(_, shown) => {
+            Effect::Ship(_, shown)
+            | Effect::Refund(_, shown)
+            | Effect::Correct(_, shown)
+            | Effect::RecordPayment(_, shown) => {
                 let order = after.placed.get_mut(&Ref::of(&shown.name))?;
                 let (decided, delta) =
                     seen.shop.with_repeats(seen.record).find_map(|op| order.decided(op, shown))?;
@@ -132,9 +135,9 @@ impl User {
                 (None, V1Op::Extend(_, until)) => {
                     placed.order.expires_at < Some(*until) && is_told(&Declined::HoldTooLong, record)
                 }
-                (None, V1Op::Correct(_, asked)) if lacks_credit(record) => {
-                    let balance = self.balance(placed.order.currency);
-                    matches!(placed.corrected(asked), Ok(Some((_, debit))) if balance < debit)
+                (None, V1Op::Correct(..) | V1Op::RecordPayment(..)) if lacks_credit(record) => {
+                    let balance = self.balance(placed.order.currency).to_units();
+                    placed.decided(op, &placed.order).is_some_and(|(_, delta)| balance + delta < 0)
                 }
                 (None, _) => false,
             },

@@ -46,7 +46,8 @@ pub(crate) fn moved_at(shop: &Shop, timed: &Timed<'_>, item: usize, location: &s
             return (is_named && is_here).then_some(0);
         }
         Effect::Reprice(_) | Effect::Relist(_) => return is_named.then_some(0),
-        Effect::Tombstone(_) | Effect::AdjustWallet(..) | Effect::Extend(..) | Effect::Correct(..) => 0,
+        Effect::Tombstone(_) | Effect::AdjustWallet(..) | Effect::Extend(..) => 0,
+        Effect::Correct(..) | Effect::RecordPayment(..) => 0,
     };
     (units > 0).then_some(units)
 }
@@ -116,7 +117,10 @@ impl Item {
                 listing.locations.extend(row.locations.iter().cloned());
                 listing.name.clone_from(row.name.as_ref().unwrap_or(&self.listing.name));
             }
-            Effect::Tombstone(_) | Effect::AdjustWallet(..) | Effect::Extend(..) => {}
+            Effect::Tombstone(_)
+            | Effect::AdjustWallet(..)
+            | Effect::Extend(..)
+            | Effect::RecordPayment(..) => {}
         }
         Some(after)
     }

@@ -1,9 +1,11 @@
 //! The model of one order of `/v1`. It uses the product's [`Order`] only as a record, and has its own rules.
 
 mod corrections;
+mod debts;
 mod rates;
 
 use crate::v1::pricing::{self, coins, in_coins, share};
+use debts::{Cash, payment_key};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
@@ -29,6 +31,10 @@ pub struct Placed {
     lines: Vec<LineState>,
     /// For each refund, its units' parts of their lines' totals.
     refund_values: Vec<Money>,
+    /// For each refund, the money that has gone to the customer, and has not come back by a failure or a void.
+    payouts: Vec<Cash>,
+    /// The money that the shop holds for the order, once it is paid.
+    held: Cash,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,19 +57,23 @@ impl Hash for Placed {
 impl Placed {
     /// An order that was released before its purchase arrived.
     pub(super) fn tombstone() -> Self {
-        Self {
-            order: Order { state: OrderState::Released, version: 1, ..Order::default() },
-            lines: Vec::new(),
-            refund_values: Vec::new(),
-        }
+        Self::without_refunds(
+            Order { state: OrderState::Released, version: 1, ..Order::default() },
+            Vec::new(),
+        )
+    }
+
+    fn without_refunds(order: Order, lines: Vec<LineState>) -> Self {
+        Self { held: Cash::of_sale(&order), order, lines, refund_values: Vec::new(), payouts: Vec::new() }
     }
 
     /// A new order. Only the unit prices and the end of a hold are taken from the answer `shown`.
     pub(super) fn new(purchase: &Purchase, shown: &Order) -> Option<Self> {
-        let (state, payment, reference) = match &purchase.terms {
-            Terms::Wallet => (OrderState::Paid, Payment::Wallet, None),
-            Terms::External { reference } => (OrderState::Paid, Payment::External, reference.clone()),
-            Terms::Hold { .. } => (OrderState::Held, Payment::External, None),
+        let (state, payment, reference, due_at) = match purchase.terms.clone() {
+            Terms::Wallet => (OrderState::Paid, Payment::Wallet, None, None),
+            Terms::External { reference } => (OrderState::Paid, Payment::External, reference, None),
+            Terms::Hold { .. } => (OrderState::Held, Payment::External, None, None),
+            Terms::Invoice { reference, due_at } => (OrderState::Paid, Payment::Invoice, reference, due_at),
         };
         let prices = shown.lines.iter().map(|line| line.unit_price);
         let (totals, total) = pricing::totals(purchase, prices.clone())?;
@@ -98,17 +108,14 @@ impl Placed {
             wallet_part: purchase.wallet_part,
             replaces: purchase.replaces.clone(),
             tax_region: purchase.tax_region.clone(),
+            due_at,
             ..Order::default()
         };
         let lines = purchase.lines.iter().zip(totals).map(|(line, (total, _))| {
             let unshipped = if purchase.ship && line.stock { line.quantity } else { 0 };
             LineState { total, unshipped, ..LineState::default() }
         });
-        Some(Self { order, lines: lines.collect(), refund_values: Vec::new() })
-    }
-
-    pub(super) fn is_from_wallet(&self) -> bool {
-        self.order.payment == Some(Payment::Wallet)
+        Some(Self::without_refunds(order, lines.collect()))
     }
 
     /// The units of `sku` that count towards the customer's limit.
@@ -132,18 +139,17 @@ impl Placed {
         Some(next)
     }
 
-    /// The order after a new refund, shipment or correction, and the change of the wallet. `None` if `op` would be refused,
+    /// The order after a new refund, shipment, payment or correction, and the change of the wallet. `None` if `op` would be refused,
     /// or would be a repeat.
     pub(super) fn decided(&self, op: &V1Op, shown: &Order) -> Option<(Self, i128)> {
         match op {
             V1Op::Ship(_, asked) => Some((self.shipped(asked).ok()?, 0)),
             V1Op::Refund(_, asked) => {
                 let tax = shown.refunds.iter().find(|it| it.id == asked.id).map(|it| it.tax);
-                self.refunded(asked, tax).ok().map(|(after, credit)| (after, credit.to_units()))
+                self.refunded(asked, tax).ok()
             }
-            V1Op::Correct(_, asked) => {
-                self.corrected(asked).ok()?.map(|(after, debit)| (after, -debit.to_units()))
-            }
+            V1Op::Correct(_, asked) => self.corrected(asked).ok()?,
+            V1Op::RecordPayment(_, asked) => self.paid(asked).ok(),
             _ => None,
         }
     }
@@ -191,7 +197,7 @@ impl Placed {
     ///
     /// A client cannot tell at which cluster level its refund was decided. So the default tax is that of level 3 if the answer
     /// has shown exactly that tax, and that of level 4 otherwise.
-    fn refunded(&self, asked: &RefundRequest, shown_tax: Option<Money>) -> Result<(Self, Money), Declined> {
+    fn refunded(&self, asked: &RefundRequest, shown_tax: Option<Money>) -> Result<(Self, i128), Declined> {
         let order = &self.order;
         if order.refunds.iter().any(|it| it.id == asked.id) {
             return Err(Declined::IdReused);
@@ -221,13 +227,10 @@ impl Placed {
             let rated_lines = if asked.amount.is_some() { &lines[..] } else { &[] };
             tax = self.tax_at_level_4(rated_lines, amount, tax).ok_or(BAD_AMOUNT)?;
         }
-        let paid_back = self.sum_of_refunds(|it| it.amount.saturating_sub(it.wallet_part));
-        let with_provider = order.total.saturating_sub(order.wallet_part).saturating_sub(paid_back);
-        let is_all_credit = self.is_from_wallet() || asked.to_wallet;
-        let credit = if is_all_credit { amount } else { amount.saturating_sub(with_provider) };
-        if asked.settled && credit > Money::ZERO {
-            return Err(EXCEEDS_ORDER);
-        }
+        let payout = self.payout(asked, amount)?;
+        let [credit, offset] = [payout.wallet, amount.to_units() - payout.sum()]
+            .map(|units| Money::from_units(units).expect("no part of a refund is negative"));
+        after.pay_out(payout);
         after.refund_values.push(value);
         after.order.refunds.push(Refund {
             id: asked.id.clone(),
@@ -237,14 +240,16 @@ impl Placed {
             lines,
             request: refund_key(asked),
             tax,
-            wallet_part: if self.is_from_wallet() { Money::ZERO } else { credit },
+            wallet_part: if order.payment == Some(Payment::Wallet) { Money::ZERO } else { credit },
             unshipped: asked.unshipped,
             settled: asked.settled,
             reference: asked.reference.clone(),
             voided: None,
             taxes,
+            offset,
+            failed: None,
         });
-        Ok((after, credit))
+        Ok((after, payout.wallet))
     }
 
     fn index_of(&self, name: &LineName) -> usize {
@@ -352,6 +357,7 @@ impl Placed {
             && shown.expires_at.is_some() == (shown.state == OrderState::Held)
             && self.order.expires_at.is_none_or(|end| shown.expires_at == Some(end))
             && comparable(&self.order) == comparable(shown)
+            && self.outstanding() == shown.outstanding().0
     }
 
     /// Whether a pod may refuse this refund, because its default amount could pay too much. The simulator has no such check.
@@ -376,7 +382,7 @@ impl Placed {
     /// Why this order refuses an operation, if it does.
     pub(super) fn refusal(&self, op: &V1Op) -> Option<Declined> {
         let order = &self.order;
-        let is_paid_outside = order.state == OrderState::Paid && !self.is_from_wallet();
+        let is_paid_outside = order.state == OrderState::Paid && order.payment == Some(Payment::External);
         match op {
             V1Op::Purchase(_) if order.payment.is_none() => self.why_not_held(),
             V1Op::Purchase(it) => (order.request != Fingerprint::of(&**it)).then_some(Declined::IdReused),
@@ -392,6 +398,11 @@ impl Placed {
                 None => self.shipped(asked).err(),
             },
             V1Op::Correct(_, asked) => self.corrected(asked).err(),
+            V1Op::RecordPayment(_, asked)
+                if order.payments.iter().all(|it| it.request != payment_key(asked)) =>
+            {
+                self.paid(asked).err()
+            }
             _ => None,
         }
     }
@@ -412,8 +423,13 @@ fn comparable(order: &Order) -> Order {
     for refund in &mut order.refunds {
         (refund.time, refund.request) = (time, request);
         if let Some(void) = &mut refund.voided {
-            (void.time, void.version, refund.wallet_part, refund.settled) = (time, 0, Money::ZERO, false);
+            (void.time, void.version) = (time, 0);
+            (refund.wallet_part, refund.offset, refund.settled) = (Money::ZERO, Money::ZERO, false);
         }
+        refund.failed.iter_mut().for_each(|failure| (failure.time, failure.version) = (time, 0));
+    }
+    for payment in &mut order.payments {
+        (payment.time, payment.request, payment.version) = (time, request, 0);
     }
     for shipment in &mut order.shipments {
         (shipment.time, shipment.request, shipment.version) = (time, request, 0);

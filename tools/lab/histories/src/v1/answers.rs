@@ -46,11 +46,13 @@ fn shows_effect(op: &V1Op, order: &Order) -> bool {
         V1Op::Extend(_, until) => order.expires_at >= Some(*until),
         V1Op::Ship(_, asked) => order.shipments.iter().any(|it| it.id == asked.id),
         V1Op::Refund(_, asked) => order.refunds.iter().any(|it| it.id == asked.id),
+        V1Op::RecordPayment(_, asked) => order.payments.iter().any(|it| it.id == asked.id),
         V1Op::Correct(_, asked) => {
             let refund = order.refunds.iter().find(|it| it.id == asked.id);
             let shipment = order.shipments.iter().find(|it| it.id == asked.id);
             match &asked.correction {
                 Correction::VoidRefund { .. } => refund.is_some_and(|it| it.voided.is_some()),
+                Correction::FailRefund { .. } => refund.is_some_and(|it| it.failed.is_some()),
                 Correction::VoidShipment { .. } => shipment.is_some_and(|it| it.voided.is_some()),
                 Correction::Track { reference } => {
                     shipment.is_some_and(|it| it.current_reference() == Some(reference))

@@ -1,6 +1,7 @@
-//! Counts the writes and refusals of cluster levels 3, 4 and 6, so that a run that never makes one of them is noticed.
+//! Counts the writes and refusals of cluster levels 3, 4, 6 and 7, so that a run that never makes one of them is noticed.
 
 mod corrections;
+mod debts;
 
 use super::effects::{Effect, Timed};
 use super::{stock_adjustment, wallet_currency};
@@ -21,9 +22,8 @@ pub fn count(shop: &Shop, effects: &[Timed<'_>]) -> BTreeMap<&'static str, u64> 
         let of_order = purchases(timed.effect).into_iter().chain(decisions(timed, &older));
         of_order.chain(account_changes(timed))
     });
-    for (name, is_such) in
-        writes.chain(shop.history.iter().flat_map(refusals)).chain(corrections::kinds(shop, effects))
-    {
+    let of_later_levels = [corrections::kinds(shop, effects), debts::kinds(shop, effects)].concat();
+    for (name, is_such) in writes.chain(shop.history.iter().flat_map(refusals)).chain(of_later_levels) {
         *counts.entry(name).or_default() += u64::from(is_such);
     }
     counts

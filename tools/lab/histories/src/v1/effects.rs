@@ -5,7 +5,8 @@ use crate::shop::{Record, Shop};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    CorrectionRequest, Fingerprint, Order, OrderState, Purchase, Ref, RefundRequest, ShipmentRequest, Terms,
+    CorrectionRequest, Fingerprint, Order, OrderState, PaymentRequest, Purchase, Ref, RefundRequest,
+    ShipmentRequest, Terms,
 };
 use kassa_contract::v1::{Adjusted, Declined, ItemRow, Recount, V1Answer, V1Op};
 use std::collections::BTreeMap;
@@ -36,9 +37,10 @@ pub enum Effect<'a> {
         hold: &'a Purchase,
         by: &'a Purchase,
     },
-    /// A void, or a late tracking number. The shipment may have had that number from its start, so a tracking number has no
+    /// A void, a failure or a late tracking number. The shipment may have had that number from its start, so a tracking number has no
     /// return either.
     Correct(&'a CorrectionRequest, &'a Order),
+    RecordPayment(&'a PaymentRequest, &'a Order),
 }
 
 impl Effect<'_> {
@@ -88,7 +90,7 @@ fn hold_of(op: &V1Op) -> Option<Ref> {
     if let V1Op::Purchase(purchase) = op { purchase.replaced().as_ref().map(Ref::of) } else { order_of(op) }
 }
 
-/// The refund, shipment or correction that a request has made or repeated.
+/// The refund, shipment, payment or correction that a request has made or repeated.
 fn decision<'a>(shop: &'a Shop, record: &'a Record) -> Option<(Fingerprint, Effect<'a>)> {
     let op = record.v1().filter(|op| is_decision(op) && record.may_have_effect())?;
     // A refusal shows no order, but the answer to the shipment's void does.
@@ -100,6 +102,7 @@ fn decision<'a>(shop: &'a Shop, record: &'a Record) -> Option<(Fingerprint, Effe
         V1Op::Refund(_, asked) => Effect::Refund(asked, order),
         V1Op::Ship(_, asked) => Effect::Ship(asked, order),
         V1Op::Correct(_, asked) => Effect::Correct(asked, order),
+        V1Op::RecordPayment(_, asked) => Effect::RecordPayment(asked, order),
         _ => return None,
     };
     Some((identity(op), effect))

@@ -15,7 +15,8 @@ use kassa_contract::items::{LocationUnits, split_account};
 use kassa_contract::ledger::Account;
 use kassa_contract::level::Level;
 use kassa_contract::orders::{
-    Correction, CorrectionRequest, Fingerprint, Locator, Order, Purchase, Ref, RefundRequest, ShipmentRequest,
+    Correction, CorrectionRequest, Fingerprint, Locator, Order, PaymentRequest, Purchase, Ref, RefundRequest,
+    ShipmentRequest,
 };
 use kassa_contract::request::{Answer, ItemId, Op, Outcome, Refusal};
 use kassa_contract::v1::{Declined, ItemRow, Recount, StockAdjustment, V1Answer, V1Op};
@@ -61,16 +62,15 @@ pub fn order_of(op: &V1Op) -> Option<Ref> {
 const fn locator(op: &V1Op) -> Option<&Locator> {
     match op {
         V1Op::FindOrder(order) | V1Op::Capture(order, _) | V1Op::Release(order) => Some(order),
-        V1Op::Refund(order, _) | V1Op::Ship(order, _) | V1Op::Extend(order, _) | V1Op::Correct(order, _) => {
-            Some(order)
-        }
+        V1Op::Refund(order, _) | V1Op::Ship(order, _) | V1Op::Extend(order, _) => Some(order),
+        V1Op::Correct(order, _) | V1Op::RecordPayment(order, _) => Some(order),
         _ => None,
     }
 }
 
-/// Whether `op` is a refund, a shipment or a correction.
+/// Whether `op` is a refund, a shipment, a payment or a correction.
 pub(crate) const fn is_decision(op: &V1Op) -> bool {
-    matches!(op, V1Op::Refund(..) | V1Op::Ship(..) | V1Op::Correct(..))
+    matches!(op, V1Op::Refund(..) | V1Op::Ship(..) | V1Op::RecordPayment(..) | V1Op::Correct(..))
 }
 
 /// A copy of `op` with this `if_version`, if `op` can name an order's version.
@@ -78,6 +78,7 @@ pub(crate) fn with_version(op: &V1Op, if_version: Option<u64>) -> V1Op {
     match op.clone() {
         V1Op::Refund(at, it) => V1Op::Refund(at, RefundRequest { if_version, ..it }),
         V1Op::Ship(at, it) => V1Op::Ship(at, ShipmentRequest { if_version, ..it }),
+        V1Op::RecordPayment(at, it) => V1Op::RecordPayment(at, PaymentRequest { if_version, ..it }),
         V1Op::Correct(at, it) if !is_tracking(&it) => {
             V1Op::Correct(at, CorrectionRequest { if_version, ..it })
         }
@@ -89,11 +90,21 @@ pub(crate) const fn is_tracking(asked: &CorrectionRequest) -> bool {
     matches!(asked.correction, Correction::Track { .. })
 }
 
-/// What a refund, a shipment or a correction has in common with its repeats. A repeat may name the order in another way, and
+pub(crate) const fn is_void(asked: &CorrectionRequest) -> bool {
+    matches!(asked.correction, Correction::VoidRefund { .. } | Correction::VoidShipment { .. })
+}
+
+pub(crate) const fn is_failure(asked: &CorrectionRequest) -> bool {
+    matches!(asked.correction, Correction::FailRefund { .. })
+}
+
+/// What a [decision](is_decision) has in common with its repeats. A repeat may name the order in another way, and
 /// may have another `if_version`.
 pub(crate) fn identity(op: &V1Op) -> Fingerprint {
     let mut op = with_version(op, None);
-    if let V1Op::Refund(at, _) | V1Op::Ship(at, _) | V1Op::Correct(at, _) = &mut op {
+    if let V1Op::Refund(at, _) | V1Op::Ship(at, _) | V1Op::RecordPayment(at, _) | V1Op::Correct(at, _) =
+        &mut op
+    {
         *at = Locator::Ref(at.to_ref());
     }
     Fingerprint::of(&op)
@@ -142,7 +153,7 @@ pub(crate) fn units_shown(item: &Account, location: &str) -> Option<LocationUnit
 }
 
 impl Shop {
-    /// The refund, shipment or correction in `first`, and its repeats that were sent while `first` was in flight. Any of them
+    /// The [decision](is_decision) in `first`, and its repeats that were sent while `first` was in flight. Any of them
     /// may be the one that took effect.
     pub(crate) fn with_repeats<'a>(&'a self, first: &'a Record) -> impl Iterator<Item = &'a V1Op> {
         let is_concurrent = |it: &&Record| first.call_us <= it.call_us && Some(it.call_us) <= first.ret_us;

@@ -70,6 +70,12 @@ impl Workload {
         if let Some(op) = self.prepare_account(rng) {
             return Some(op);
         }
+        if self.has_debts
+            && rng.random_ratio(1, 3)
+            && let Some(op) = self.of_debts(rng)
+        {
+            return Some(op);
+        }
         if self.has_corrections
             && rng.random_ratio(2, 5)
             && let Some(op) = self.of_corrections(rng)
@@ -234,7 +240,7 @@ impl Workload {
             replaces: replaced.map(|hold| hold.name.id.clone()),
             ..Purchase::default()
         };
-        Some(self.maybe_with_rates(purchase, rng))
+        Some(self.maybe_invoiced(self.maybe_with_rates(purchase, rng), rng))
     }
 
     /// Clients have no clock, so the new end counts from the last end that an answer has shown.

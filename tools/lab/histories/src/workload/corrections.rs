@@ -15,8 +15,10 @@ use rand::seq::IteratorRandom;
 use rand::{Rng, RngExt};
 use smol_str::{SmolStr, format_smolstr};
 
-/// A repeat is of one of this many of the newest refunds, shipments and corrections.
+/// A repeat is of one of this many of the newest refunds, shipments, payments and corrections.
 const DECISIONS_IN_PLAY: usize = 4;
+/// The provider's id of every dispute.
+pub(super) const DISPUTE: &str = "dp_1";
 
 impl Workload {
     /// Lets clients use the writes of cluster level 4 from now on, if they use those of level 3 already.
@@ -62,13 +64,17 @@ impl Workload {
             let adjustment = WalletAdjustment { id, delta, reason, currency: order.currency, actor: None };
             V1Op::AdjustWallet(user.clone(), adjustment)
         };
-        let void = correct(order, credited_refund(order), failed_refund(), rng);
+        let void = correct(order, credited_refund(order), wrong_refund(), rng);
         self.errands.extend([adjust("out", -balance), void, adjust("in", balance)].map(Op::from));
     }
 
-    /// Sometimes the amount is the whole total, which the provider cannot give back if the wallet has paid a part.
     fn settlement(&self, rng: &mut impl Rng) -> Option<V1Op> {
         let order = self.shown_order(|it| it.state == OrderState::Paid, rng)?;
+        Some(self.settlement_of(order, rng.random_bool(0.5).then_some(DISPUTE), rng))
+    }
+
+    /// Sometimes the amount is the whole total, which the provider cannot give back if the wallet has paid a part.
+    pub(super) fn settlement_of(&self, order: &Order, reference: Option<&str>, rng: &mut impl Rng) -> V1Op {
         // An answer over HTTP does not show whether a refund of 0 is settled.
         let is_whole = order.total > Money::ZERO && rng.random_ratio(1, 4);
         let refund = self.some_refund(order, has_units_to_ship(order) && rng.random(), rng);
@@ -76,16 +82,16 @@ impl Workload {
             amount: Some(if is_whole { order.total } else { self.some_amount(order, rng) }),
             to_wallet: false,
             settled: true,
-            reference: rng.random_bool(0.5).then(|| "dp_1".to_owned()),
+            reference: reference.map(str::to_owned),
             ..refund
         };
-        Some(V1Op::Refund(locate(order, rng), self.maybe_with_taxes(order, refund, rng)))
+        V1Op::Refund(locate(order, rng), self.maybe_with_taxes(order, refund, rng))
     }
 
     fn refund_void(&self, rng: &mut impl Rng) -> Option<V1Op> {
         let order = self.shown_order(|it| it.standing_refunds().next().is_some(), rng)?;
         let id = order.refunds.iter().map(|it| &it.id).choose(rng);
-        Some(with_version(&correct(order, id, failed_refund(), rng), some_version(order, rng)))
+        Some(with_version(&correct(order, id, wrong_refund(), rng), some_version(order, rng)))
     }
 
     fn shipment_void(&self, is_fit: fn(&Order) -> bool, rng: &mut impl Rng) -> Option<V1Op> {
@@ -148,17 +154,22 @@ fn credited_refund(order: &Order) -> Option<&SmolStr> {
     order.standing_refunds().find(|it| order.refunded_to_wallet(it) > Money::ZERO).map(|it| &it.id)
 }
 
-fn failed_refund() -> Correction {
-    Correction::VoidRefund { reason: "card closed".to_owned() }
+pub(super) fn wrong_refund() -> Correction {
+    Correction::VoidRefund { reason: "entered twice".to_owned() }
 }
 
 /// Without an `id`, the request guesses one.
-fn correct(order: &Order, id: Option<&SmolStr>, correction: Correction, rng: &mut impl Rng) -> V1Op {
+pub(super) fn correct(
+    order: &Order,
+    id: Option<&SmolStr>,
+    correction: Correction,
+    rng: &mut impl Rng,
+) -> V1Op {
     let id = id.cloned().unwrap_or_else(|| few_ids(8, rng));
     V1Op::Correct(locate(order, rng), CorrectionRequest { id, correction, if_version: None, actor: None })
 }
 
 /// No version, the version that was shown, or the one before.
-fn some_version(order: &Order, rng: &mut impl Rng) -> Option<u64> {
+pub(super) fn some_version(order: &Order, rng: &mut impl Rng) -> Option<u64> {
     one_of(&[None, None, Some(0), Some(0), Some(0), Some(1)], rng).map(|age| (order.version - age).max(1))
 }

@@ -3,9 +3,10 @@
 use kassa_contract::currency::{Amounts, Currency};
 use kassa_contract::items::{Listing, LocationUnits};
 use kassa_contract::ledger::{Account, Balance, Chain, LedgerTime};
-use kassa_contract::money::{Money, parse_signed};
+use kassa_contract::money::{Money, SignedMoney, parse_signed};
 use kassa_contract::orders::{
-    Fingerprint, Line, Order, OrderName, OrderState, Refund, Returned, Shipment, Void,
+    Failure, Fingerprint, Line, Order, OrderName, OrderState, RecordedPayment, Refund, Returned, Shipment,
+    Void,
 };
 use kassa_contract::request::{ItemId, Outcome, Refusal};
 use kassa_contract::taxes::{RatePart, TaxRate};
@@ -87,6 +88,9 @@ fn refusal(problem: &Value) -> Option<Refusal> {
         "shipment_not_found" => Declined::ShipmentNotFound,
         "shipment_voided" => Declined::ShipmentVoided,
         "already_returned" => Declined::AlreadyReturned(detail.to_owned()),
+        "payment_exceeds_order" => Declined::PaymentExceedsOrder(detail.to_owned()),
+        "reference_used" => Declined::ReferenceUsed(detail.to_owned()),
+        "nothing_to_fail" => Declined::NothingToFail,
         _ => return None,
     };
     Some(declined.into())
@@ -94,6 +98,14 @@ fn refusal(problem: &Value) -> Option<Refusal> {
 
 fn money(value: &Value) -> Option<Money> {
     Money::parse(value.as_str()?).ok()
+}
+
+fn signed_money(value: &Value) -> Option<SignedMoney> {
+    parse_signed(value.as_str()?).map(SignedMoney)
+}
+
+fn time(value: &Value) -> Option<LedgerTime> {
+    Some(LedgerTime(value.as_str()?.parse::<jiff::Timestamp>().ok()?.as_millisecond().cast_unsigned()))
 }
 
 pub(super) const fn wallet(credit: Money) -> Balance {
@@ -207,19 +219,51 @@ fn void(of: &Value) -> Option<Void> {
     Some(Void { time: LedgerTime(0), version: 0, reason: of["voided"]["reason"].as_str()?.to_owned() })
 }
 
-/// The wallet's part of an order or a refund, if the provider has a part in the order.
-fn wallet_part(of: &Value, order: &Value) -> Money {
-    money(&of["wallet_amount"]).filter(|_| order["payment"] == "external").unwrap_or_default()
+fn failure(it: &Value) -> Option<Failure> {
+    let refunds_before = it["refunds_before"].as_u64()?.try_into().ok()?;
+    Some(Failure {
+        time: LedgerTime(0),
+        version: 0,
+        refunds_before,
+        reason: it["reason"].as_str()?.to_owned(),
+    })
 }
 
-/// `None` also if the answer could make a shop pay a settled or a voided refund.
+fn payment(it: &Value) -> Option<RecordedPayment> {
+    Some(RecordedPayment {
+        id: it["id"].as_str()?.into(),
+        amount: signed_money(&it["amount"])?,
+        via: it["via"].as_str()?.parse().ok()?,
+        reason: it["reason"].as_str()?.to_owned(),
+        reference: it["reference"].as_str().map(str::to_owned),
+        time: LedgerTime(0),
+        version: 0,
+        refunds_before: it["refunds_before"].as_u64()?.try_into().ok()?,
+        request: Fingerprint::default(),
+    })
+}
+
+/// The wallet's part of an order or a refund, unless the wallet has paid the whole order.
+fn wallet_part(of: &Value, order: &Value) -> Money {
+    money(&of["wallet_amount"]).filter(|_| order["payment"] != "wallet").unwrap_or_default()
+}
+
+/// `None` also if the answer could make a shop pay a refund that is settled, voided, failed or offset.
 fn refund(it: &Value, order: &Value) -> Option<Refund> {
     let has = |part| money(&it[part]) > Some(Money::ZERO);
-    let (voided, settled) = (void(it), has("settled_amount"));
-    let has_money = ["amount", "tax", "wallet_amount", "external_amount"].into_iter().any(has);
-    if settled && has("external_amount") || voided.is_some() && (settled || has_money) {
+    let (voided, failed, settled) = (void(it), failure(&it["failed"]), has("settled_amount"));
+    let parts =
+        ["wallet_amount", "external_amount", "settled_amount", "offset_amount"].map(|part| money(&it[part]));
+    // The oldest releases show no parts.
+    let adds_up = parts[0].is_none() || Some(parts.into_iter().flatten().sum()) == money(&it["amount"]);
+    if !adds_up
+        || (settled || failed.is_some()) && has("external_amount")
+        || voided.is_some() && (has("amount") || has("tax"))
+    {
         return None;
     }
+    let [offset, failed_part] =
+        [&it["offset_amount"], &it["failed"]["amount"]].map(|it| money(it).unwrap_or_default());
     let original = if voided.is_some() { &it["voided"] } else { it };
     let returned = |it: &Value| {
         let returned = Returned { quantity: it["quantity"].as_u64()?, restock: it["restock"].as_bool()? };
@@ -239,14 +283,16 @@ fn refund(it: &Value, order: &Value) -> Option<Refund> {
         reference: it["reference"].as_str().map(str::to_owned),
         voided,
         taxes: each(&original["taxes"], rate_part).unwrap_or_default(),
+        offset: offset.saturating_sub(failed_part),
+        failed,
     })
 }
 
+/// `None` also if `outstanding` does not follow from the other fields. The checker compares what follows with its model.
 fn order(body: &Value) -> Option<Order> {
-    let expires_at = body["expires_at"].as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
     let shipments =
         ["shipments", "voided_shipments"].map(|list| each(&body[list], shipment).unwrap_or_default());
-    Some(Order {
+    let order = Order {
         name: OrderName { customer: body["customer"].as_str()?.into(), id: body["id"].as_str()?.into() },
         state: body["state"].as_str()?.parse().ok()?,
         version: body["version"].as_u64()?,
@@ -256,7 +302,7 @@ fn order(body: &Value) -> Option<Order> {
         discount: money(&body["discount"])?,
         total: money(&body["total"])?,
         refunds: each(&body["refunds"], |it| refund(it, body))?,
-        expires_at: expires_at.map(|time| LedgerTime(time.as_millisecond().cast_unsigned())),
+        expires_at: time(&body["expires_at"]),
         currency: body["currency"].as_str().and_then(Currency::parse),
         tax_included: body["tax_included"] == true,
         ship: body["ship"] == true,
@@ -266,6 +312,9 @@ fn order(body: &Value) -> Option<Order> {
         replaced_by: body["replaced_by"].as_str().map(Into::into),
         shipments: shipments.concat(),
         tax_region: body["tax_region"].as_str().map(Into::into),
+        due_at: time(&body["due_at"]),
+        payments: each(&body["payments"], payment).unwrap_or_default(),
         ..Order::default()
-    })
+    };
+    (signed_money(&body["outstanding"]).unwrap_or_default() == order.outstanding()).then_some(order)
 }

@@ -2,25 +2,24 @@
 
 use super::Placed;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::money::Money;
 use kassa_contract::orders::{Correction, CorrectionRequest, Void};
 use kassa_contract::v1::Declined;
 
 impl Placed {
-    /// The order after a correction, and the money that leaves the wallet. `None` for a repeat, which changes nothing.
-    pub(in crate::models) fn corrected(
-        &self,
-        asked: &CorrectionRequest,
-    ) -> Result<Option<(Self, Money)>, Declined> {
-        let (mut after, mut debit) = (self.clone(), Money::ZERO);
-        let refund = after.order.refunds.iter_mut().find(|it| it.id == asked.id);
+    /// The order after a correction, and the change of the wallet. `None` for a repeat, which changes nothing.
+    pub(super) fn corrected(&self, asked: &CorrectionRequest) -> Result<Option<(Self, i128)>, Declined> {
+        let (mut after, mut wallet_delta) = (self.clone(), 0);
+        let refund = self.order.refunds.iter().position(|it| it.id == asked.id);
         let shipment = after.order.shipments.iter_mut().find(|it| it.id == asked.id);
         let void = |reason: &String| Void { time: LedgerTime(0), version: 0, reason: reason.clone() };
         let is_repeat = match &asked.correction {
             Correction::VoidRefund { reason } => {
-                let refund = refund.ok_or(Declined::RefundNotFound)?;
-                debit = if self.is_from_wallet() { refund.amount } else { refund.wallet_part };
-                refund.voided.replace(void(reason)).is_some()
+                let index = refund.ok_or(Declined::RefundNotFound)?;
+                wallet_delta = after.take_payout_back(index);
+                after.order.refunds[index].voided.replace(void(reason)).is_some()
+            }
+            Correction::FailRefund { reason } => {
+                return Ok(self.failed(asked, reason)?.map(|after| (after, 0)));
             }
             Correction::VoidShipment { reason } => {
                 let shipment = shipment.ok_or(Declined::ShipmentNotFound)?;
@@ -45,6 +44,6 @@ impl Placed {
             return Err(Declined::AlreadyReturned(String::new()));
         }
         after.order.version += 1;
-        Ok(Some((after, debit)))
+        Ok(Some((after, wallet_delta)))
     }
 }

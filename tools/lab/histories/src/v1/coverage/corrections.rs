@@ -3,7 +3,7 @@
 use super::Kinds;
 use crate::shop::{Record, Shop};
 use crate::v1::effects::{Effect, Timed};
-use crate::v1::{identity, is_decision, is_tracking, with_version};
+use crate::v1::{identity, is_decision, is_void, with_version};
 use kassa_contract::orders::Correction;
 use kassa_contract::request::{Outcome, Refusal};
 use kassa_contract::v1::{Declined, V1Op};
@@ -29,7 +29,7 @@ fn writes(effect: Effect<'_>) -> Kinds {
             matches!(effect, Ship(_, order) if order.shipments.iter().any(|it| it.voided.is_some())),
         ),
         ("shipment_if_version", matches!(effect, Ship(it, _) if it.if_version.is_some())),
-        ("void_if_version", matches!(effect, Correct(it, _) if it.if_version.is_some())),
+        ("void_if_version", matches!(effect, Correct(it, _) if is_void(it) && it.if_version.is_some())),
     ]
 }
 
@@ -71,8 +71,7 @@ fn repeats(shop: &Shop) -> Kinds {
     let granted = shop.history.iter().filter(|record| record.order().is_some());
     for op in granted.filter_map(Record::v1).filter(|op| is_decision(op)) {
         let before = latest.insert(identity(op).0, op);
-        let is_void = matches!(op, V1Op::Correct(_, it) if !is_tracking(it));
-        kinds.push(("repeat_of_void", before.is_some() && is_void));
+        kinds.push(("repeat_of_void", before.is_some() && matches!(op, V1Op::Correct(_, it) if is_void(it))));
         kinds.push(("repeat_if_version", before.is_some() && *op != with_version(op, None)));
     }
     kinds
@@ -94,7 +93,7 @@ fn refusals(record: &Record) -> Kinds {
         ("refused_shipment_not_found", matches!(case, (_, Some(ShipmentNotFound)))),
         ("refused_stale_refund", matches!(case, (Refund(..), Some(VersionMismatch(_))))),
         ("refused_stale_shipment", matches!(case, (Ship(..), Some(VersionMismatch(_))))),
-        ("refused_stale_void", matches!(case, (Correct(..), Some(VersionMismatch(_))))),
+        ("refused_stale_void", matches!(case, (Correct(_, it), Some(VersionMismatch(_))) if is_void(it))),
         ("refused_tracking_of_voided", matches!(case, (Correct(..), Some(ShipmentVoided)))),
         ("refused_void_without_credit", matches!((op, refusal), (Correct(..), Refusal::InsufficientCredit))),
     ]

@@ -12,6 +12,7 @@ Examples:
 import argparse
 import os
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from pathlib import Path
@@ -48,18 +49,25 @@ def processor_seconds(cluster: Cluster) -> float:
     return sum(int(fields[11]) + int(fields[12]) for fields in stats) / os.sysconf("SC_CLK_TCK")
 
 
-def buy(cluster: Cluster, orders: range, rows: int, has_rates: bool) -> tuple[float, float]:
-    """Returns the orders a second, and the pods' processor time for each order in µs."""
+def run_clients(cluster: Cluster, orders: range, rows: int, send: Callable[[Client, range], None]) -> tuple[float, float]:
+    """Sends a request for each `rows` orders. Returns the orders a second, and the pods' processor time for each order in µs."""
 
     def shop(number: int) -> None:
         client = Client(cluster.port - 100)
         for first in orders[number * rows :: CLIENTS * rows]:
-            client.send("POST", "orders", {"orders": [order(n, has_rates) for n in range(first, min(first + rows, orders.stop))]})
+            send(client, range(first, min(first + rows, orders.stop)))
 
     began, used = time.monotonic(), processor_seconds(cluster)
     with ThreadPoolExecutor(CLIENTS) as pool:
         list(pool.map(shop, range(CLIENTS)))
     return len(orders) / (time.monotonic() - began), 1e6 * (processor_seconds(cluster) - used) / len(orders)
+
+
+def buy(cluster: Cluster, orders: range, rows: int, has_rates: bool) -> tuple[float, float]:
+    def send(client: Client, numbers: range) -> None:
+        client.send("POST", "orders", {"orders": [order(n, has_rates) for n in numbers]})
+
+    return run_clients(cluster, orders, rows, send)
 
 
 def compare_purchases(cluster: Cluster, arguments: argparse.Namespace) -> None:

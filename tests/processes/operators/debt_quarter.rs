@@ -225,10 +225,12 @@ fn check_entries(entries: &[BTreeMap<String, String>], month: u8) {
         assert_eq!(entry["reference"], format!("no-{}", entry["order"]));
         *owed.entry(entry["order"].clone()).or_default() += units(&entry["outstanding_delta"]);
         if entry["time"].starts_with(&format!("2025-0{month}")) {
-            let is_refund =
-                ["order.refunded", "order.credited", "order.refund_settled"].contains(&&*entry["kind"]);
-            let external = units(&entry["external_amount"]) + units(&entry["settled_amount"]);
-            by_provider += if is_refund { -external } else { external };
+            let sign = match &*entry["kind"] {
+                "order.paid" | "order.payment_recorded" | "order.refund_failed" | "order.refund_voided" => 1,
+                "order.refunded" | "order.credited" | "order.refund_settled" => -1,
+                _ => 0,
+            };
+            by_provider += sign * (units(&entry["external_amount"]) + units(&entry["settled_amount"]));
             by_bank += if entry["via"] == "other" { units(&entry["currency_amount"]) } else { 0 };
         }
         assert!(entry["via"].is_empty() || entry["reason"] == "'=1+1", "a reason stays text");

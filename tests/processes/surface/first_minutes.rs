@@ -1,4 +1,5 @@
-//! What a new user does with the README, in its order: the console's demo, the tour, `kassa verify`, and the tutorial of docs/shop.md.
+//! What a new user does with the README, in its order: the console's demo, the tour, `kassa verify`, the tutorial of docs/shop.md,
+//! and the examples of docs/debts.md.
 
 use crate::surface::shop::done;
 use crate::surface::up::start;
@@ -10,6 +11,7 @@ use std::process::Command;
 
 const README: &str = include_str!("../../../README.md");
 const TUTORIAL: &str = include_str!("../../../docs/shop.md");
+const DEBTS: &str = include_str!("../../../docs/debts.md");
 
 fn json(port: u16, request: &str) -> Value {
     serde_json::from_str(&done(port, request)).unwrap()
@@ -57,16 +59,22 @@ fn follow_the_tour(up: &Up) {
     assert_eq!([field(refunded, "total"), field(refunded, "refunded")], ["14.5", "7.25"]);
 }
 
-/// The tutorial's answers must be as printed, up to the sums of the day. Its last section needs a restart, and is left out.
-fn follow_the_tutorial(up: &Up) {
-    let (selling, rest) = TUTORIAL.split_once("## Close the day").unwrap();
-    let blocks_of_selling = blocks(selling);
-    let steps = blocks_of_selling.windows(2).filter(|pair| pair[0].0 == "sh");
+/// Pastes a page's commands, whose answers must be as printed.
+fn follow(up: &Up, page: &str) {
+    let blocks = blocks(page);
+    let steps = blocks.windows(2).filter(|pair| pair[0].0 == "sh");
     let (commands, expected): (String, String) = steps.map(|pair| (pair[0].1, pair[1].1)).unzip();
     let without_times = |text: &str| {
         text.lines().map(|line| line.split("expires_at").next().unwrap().to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(without_times(&paste(up, &commands)), without_times(&expected));
+}
+
+/// The tutorial's answers are compared up to the sums of the day. Its last section needs a restart, and is left out.
+fn follow_the_tutorial(up: &Up) {
+    let (selling, rest) = TUTORIAL.split_once("## Close the day").unwrap();
+    follow(up, selling);
+    follow(up, DEBTS);
     let closing = paste(up, blocks(rest)[0].1);
     assert!(closing.contains("the books balance"), "{closing}");
 }

@@ -58,7 +58,16 @@ export interface ExactOperations extends Kassa {
   /** Move the end of a hold to a later time. */
   extendOrder(customer: string, id: string, body: types.Extension, options?: RequestOptions): Promise<types.Order>;
 
-  /** Refund lines or an amount, cancel units that have not been shipped, or record a chargeback. */
+  /** Record money that has moved for an order, such as the transfer for an invoice, or a chargeback. */
+  recordPayment(
+    customer: string,
+    id: string,
+    payment: string,
+    body: types.NewPayment,
+    options?: RequestOptions,
+  ): Promise<types.Order>;
+
+  /** Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset first. */
   refundOrder(
     customer: string,
     id: string,
@@ -68,8 +77,20 @@ export interface ExactOperations extends Kassa {
   ): Promise<types.Order>;
 
   /**
-   * Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
-   * failed or reversed its part.
+   * Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that
+   * money.
+   */
+  failRefund(
+    customer: string,
+    id: string,
+    refund: string,
+    body: types.NewFailure,
+    options?: RequestOptions,
+  ): Promise<types.Order>;
+
+  /**
+   * Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This
+   * recalls nothing from the provider.
    */
   voidRefund(
     customer: string,
@@ -157,12 +178,26 @@ export interface ExactOperations extends Kassa {
   /** Move the end of a hold to a later time. */
   extendOrderByRef(ref: string, body: types.Extension, options?: RequestOptions): Promise<types.Order>;
 
-  /** Refund lines or an amount, cancel units that have not been shipped, or record a chargeback. */
+  /** Record money that has moved for an order, such as the transfer for an invoice, or a chargeback. */
+  recordPaymentByRef(
+    ref: string,
+    payment: string,
+    body: types.NewPayment,
+    options?: RequestOptions,
+  ): Promise<types.Order>;
+
+  /** Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset first. */
   refundOrderByRef(ref: string, refund: string, body: types.NewRefund, options?: RequestOptions): Promise<types.Order>;
 
   /**
-   * Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
-   * failed or reversed its part.
+   * Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that
+   * money.
+   */
+  failRefundByRef(ref: string, refund: string, body: types.NewFailure, options?: RequestOptions): Promise<types.Order>;
+
+  /**
+   * Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This
+   * recalls nothing from the provider.
    */
   voidRefundByRef(ref: string, refund: string, body: types.NewVoid, options?: RequestOptions): Promise<types.Order>;
 

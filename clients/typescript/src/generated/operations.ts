@@ -92,7 +92,7 @@ export class Operations extends Transport {
     return this.request("PUT", path`/v1/customers/${customer}/orders/${id}`, {
       ...writeOptions(
         body,
-        "currency discount expected_total hold_seconds metadata reference replaces ship tax_included tax_region wallet_amount",
+        "currency discount due_at expected_total hold_seconds metadata reference replaces ship tax_included tax_region wallet_amount",
         options,
       ),
       body,
@@ -128,7 +128,21 @@ export class Operations extends Transport {
     });
   }
 
-  /** Refund lines or an amount, cancel units that have not been shipped, or record a chargeback. */
+  /** Record money that has moved for an order, such as the transfer for an invoice, or a chargeback. */
+  async recordPayment(
+    customer: string,
+    id: string,
+    payment: string,
+    body: types.NewPayment,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/payments/${payment}`, {
+      ...writeOptions(body, "if_version reference", options),
+      body,
+    });
+  }
+
+  /** Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset first. */
   async refundOrder(
     customer: string,
     id: string,
@@ -143,8 +157,25 @@ export class Operations extends Transport {
   }
 
   /**
-   * Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
-   * failed or reversed its part.
+   * Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that
+   * money.
+   */
+  async failRefund(
+    customer: string,
+    id: string,
+    refund: string,
+    body: types.NewFailure,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("POST", path`/v1/customers/${customer}/orders/${id}/refunds/${refund}/fail`, {
+      ...writeOptions(body, "if_version", options),
+      body,
+    });
+  }
+
+  /**
+   * Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This
+   * recalls nothing from the provider.
    */
   async voidRefund(
     customer: string,
@@ -287,7 +318,7 @@ export class Operations extends Transport {
     return new List(
       this,
       "/v1/orders",
-      queryOf(query, "limit cursor id reference state fulfilment from to sku order", options),
+      queryOf(query, "limit cursor id reference state fulfilment from to sku order outstanding", options),
       optionsOf(options),
     );
   }
@@ -308,7 +339,7 @@ export class Operations extends Transport {
       orders,
       writeOptions(
         {},
-        "currency discount expected_total hold_seconds metadata reference replaces ship tax_included tax_region wallet_amount",
+        "currency discount due_at expected_total hold_seconds metadata reference replaces ship tax_included tax_region wallet_amount",
         ...options,
       ),
     );
@@ -333,7 +364,20 @@ export class Operations extends Transport {
     return this.request("POST", path`/v1/orders/${ref}/extend`, { ...writeOptions(body, "", options), body });
   }
 
-  /** Refund lines or an amount, cancel units that have not been shipped, or record a chargeback. */
+  /** Record money that has moved for an order, such as the transfer for an invoice, or a chargeback. */
+  async recordPaymentByRef(
+    ref: string,
+    payment: string,
+    body: types.NewPayment,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("PUT", path`/v1/orders/${ref}/payments/${payment}`, {
+      ...writeOptions(body, "if_version reference", options),
+      body,
+    });
+  }
+
+  /** Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset first. */
   async refundOrderByRef(
     ref: string,
     refund: string,
@@ -347,8 +391,24 @@ export class Operations extends Transport {
   }
 
   /**
-   * Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
-   * failed or reversed its part.
+   * Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that
+   * money.
+   */
+  async failRefundByRef(
+    ref: string,
+    refund: string,
+    body: types.NewFailure,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("POST", path`/v1/orders/${ref}/refunds/${refund}/fail`, {
+      ...writeOptions(body, "if_version", options),
+      body,
+    });
+  }
+
+  /**
+   * Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This
+   * recalls nothing from the provider.
    */
   async voidRefundByRef(
     ref: string,

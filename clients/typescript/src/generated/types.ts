@@ -32,6 +32,7 @@ export type KnownCode =
   | "not_for_sale"
   | "not_shipped"
   | "not_supported"
+  | "nothing_to_fail"
   | "nothing_to_ship"
   | "order_expired"
   | "order_full"
@@ -43,6 +44,8 @@ export type KnownCode =
   | "out_of_stock"
   | "outcome_unknown"
   | "overloaded"
+  | "payment_exceeds_order"
+  | "reference_used"
   | "refund_exceeds_order"
   | "refund_not_found"
   | "request_timeout"
@@ -94,11 +97,17 @@ export type Entry = {
    * are `version`, `delta` and `balance`.
    */
   account: AccountName | null;
-  /** The name of the token that made a refund, a shipment, a correction, an adjustment or a change of an item. */
+  /**
+   * The name of the token that made a refund, a shipment, a payment, a correction, an adjustment or a change of an
+   * item.
+   */
   actor: string | null;
   /** The id of an adjustment. */
   adjustment: string | null;
-  /** The total of the order or cart, or the sum refunded or voided. Only a customer's entry has an amount. */
+  /**
+   * The total of the order or cart, the sum refunded, voided or failed, or a payment's amount with its sign. Only
+   * a customer's entry has an amount.
+   */
   amount: Decimal | null;
   /** The item's units on hand, or the money in the customer's wallet, after the change. */
   balance: Decimal | null;
@@ -111,7 +120,7 @@ export type Entry = {
    * unnamed currency, so `delta` and `amount` are then 0.
    */
   currency: string | null;
-  /** The order's total, or the sum refunded, in `currency`. */
+  /** What `amount` would be, in `currency`. */
   currency_amount: Decimal | null;
   /** The wallet's money in `currency` after the change. */
   currency_balance: Decimal | null;
@@ -121,7 +130,10 @@ export type Entry = {
   delta: Decimal | null;
   /** For `order.held` and `order.extended`: when the hold ends. */
   expires_at: string | null;
-  /** The provider's part of the order's total or of the refund, in the order's currency. */
+  /**
+   * The provider's part of the order's total, of the refund or of the payment, in the order's currency. For
+   * `order.refund_failed`: what the provider has not paid.
+   */
   external_amount: Decimal | null;
   /** The units of the item or location that wait for a payment, after the change. */
   held: number | null;
@@ -129,13 +141,27 @@ export type Entry = {
   item: Listing | null;
   /** The kind of change, such as `stock.sold` or `cart.paid`. Later releases may add kinds. */
   kind: string;
+  /**
+   * The part of a refund, or of a voided one, that only lowered the order's `outstanding`. It is in the order's
+   * currency.
+   */
+  offset_amount: Decimal | null;
   order: OrderVersion | null;
+  /**
+   * The change of the order's `outstanding`, in the order's currency. Each of a customer's entries about an order
+   * has it.
+   */
+  outstanding_delta: Decimal | null;
+  /** The id of a payment. */
+  payment: string | null;
+  /** For a payment: the provider's or the bank's id of it. */
+  payment_reference: string | null;
   /** The price in the unnamed currency. Only an item's entry has a price. */
   price: Decimal | null;
   /**
-   * For an adjustment, a refund or a void, this is the reason that the client gave. For a newly opened account, it
-   * says why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was loaded:
-   * `items`, `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`.
+   * For an adjustment, a refund, a void, a failure or a payment, this is the reason that the client gave. For a
+   * newly opened account, it says why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which
+   * test data was loaded: `items`, `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`.
    */
   reason: string | null;
   /** The id of a refund. */
@@ -163,7 +189,9 @@ export type Entry = {
   time: string;
   /** The account's version after this entry, which is one more than in the account's previous entry. */
   version: number | null;
-  /** The wallet's part of the order's total or of the refund, in the order's currency. */
+  /** For a payment: `provider`, `wallet` or `other`. */
+  via: string | null;
+  /** The wallet's part of the order's total, of the refund or of the payment, in the order's currency. */
   wallet_amount: Decimal | null;
 };
 
@@ -216,6 +244,8 @@ export type FindOrdersQuery = {
   sku?: string | null;
   /** Which orders come first. The default is `newest`. */
   order?: "newest" | "oldest" | null;
+  /** Only orders on which the customer or the shop owes money. It cannot go with `state`. */
+  outstanding?: "nonzero" | null;
 };
 
 /** An item. Its own numbers of units are those of its unnamed location, and do not include `locations`. */
@@ -376,6 +406,33 @@ export type Location = {
   version: number;
 };
 
+export type NewFailure = {
+  /** Why, for people. */
+  reason: string;
+  /** The request is refused unless the order's current `version` equals this number. A repeat ignores this field. */
+  if_version?: number | null;
+};
+
+/**
+ * Money that has moved for a paid order. It is subtracted from the order's `outstanding`, and changes no sale,
+ * tax or stock. To correct a payment, record the opposite one.
+ */
+export type NewPayment = {
+  /** Positive if the money came to the shop, and negative if it went to the customer. */
+  amount: Decimal;
+  /** Why, for people. */
+  reason: string;
+  /**
+   * `provider` is for money that the provider has withdrawn or returned, as in a chargeback. With `wallet`, kassa
+   * moves store credit. `other` is for a bank transfer, or cash.
+   */
+  via: "provider" | "wallet" | "other";
+  /** The request is refused unless the order's current `version` equals this number. A repeat ignores this field. */
+  if_version?: number | null;
+  /** The provider's or the bank's id of the payment. */
+  reference?: string | null;
+};
+
 /** A refund of all or part of an order. Send at least one of `lines`, `amount`, `taxes` and `unshipped`. */
 export type NewRefund = {
   /** Why, for people. */
@@ -394,8 +451,8 @@ export type NewRefund = {
   /** With `settled`: the provider's id of the refund or of the dispute. */
   reference?: string | null;
   /**
-   * Records money that the provider has already given back, as for a chargeback. It needs `amount` or `taxes`, and
-   * cannot go with `to`.
+   * Records a refund that the provider has already paid, if you know what the money was for. Otherwise record a
+   * payment. It needs `amount` or `taxes`, and cannot go with `to`.
    */
   settled?: boolean | null;
   /**
@@ -410,8 +467,8 @@ export type NewRefund = {
    */
   taxes?: RefundTax[] | null;
   /**
-   * `wallet` makes the whole refund store credit. By default the provider pays back first, and the wallet gets the
-   * rest.
+   * What the customer owes is always offset first. `wallet` makes all the rest store credit. By default the
+   * provider pays back first, and the wallet gets only what it has paid.
    */
   to?: string | null;
   /**
@@ -444,6 +501,8 @@ export type Order = {
   currency: string | null;
   customer: string;
   discount: Decimal;
+  /** When the invoice has to be paid. */
+  due_at: string | null;
   /** When the hold expires. It is `null` unless the order is `held`. */
   expires_at: string | null;
   /** The part of the total that the provider takes. */
@@ -453,16 +512,23 @@ export type Order = {
   id: string;
   lines: OrderLine[];
   metadata: Record<string, string>;
+  /**
+   * The total, less the refunds, less the money that the shop holds for the order. Above 0 the customer owes it,
+   * and below 0 the shop does.
+   */
+  outstanding: Decimal;
   /** When the order was paid. It is `null` until then, and for a hold that was captured below cluster level 3. */
   paid_at: string | null;
   /**
-   * How the order is paid: `wallet` or `external`. It is `null` if the order's id was released before any purchase
-   * with that id arrived.
+   * How the order is paid: `wallet`, `external` or `invoice`. It is `null` if the order's id was released before
+   * any purchase with that id arrived.
    */
   payment: string | null;
+  /** The money that has moved since the sale, apart from refunds, oldest first. */
+  payments: OrderPayment[];
   /** An id that identifies the order by itself, without the customer's id. It is not a secret. */
   ref: string;
-  /** The provider's id of the payment. */
+  /** The provider's id of the payment, or the shop's id of the invoice. */
   reference: string | null;
   /** The sum of the refunds that are not voided. */
   refunded: Decimal;
@@ -474,7 +540,10 @@ export type Order = {
   /** Whether paid units stay on hand until they are shipped. */
   ship: boolean;
   shipments: Shipment[];
-  /** `held`, `paid`, `released` or `expired`. Refunds and shipments leave an order `paid`. */
+  /**
+   * `held`, `paid`, `released` or `expired`. An invoice is `paid` at once, and refunds, shipments and payments
+   * leave an order `paid`.
+   */
   state: string;
   /** The sum of the lines' taxes. */
   tax: Decimal;
@@ -519,6 +588,20 @@ export type OrderLine = {
   unit_price: Decimal;
 };
 
+export type OrderPayment = {
+  /** Positive if the money came to the shop, and negative if it went to the customer. */
+  amount: Decimal;
+  id: string;
+  reason: string;
+  /** The provider's or the bank's id of the payment. */
+  reference: string | null;
+  /** How many of the order's `refunds` came before the payment. */
+  refunds_before: number;
+  time: string;
+  /** `provider`, `wallet` or `other`. */
+  via: string;
+};
+
 /** The order that a ledger entry is about, and the order's version after the change that the entry records. */
 export type OrderVersion = {
   customer: string;
@@ -560,8 +643,11 @@ export type Problem = {
 export type Purchase = {
   /** The items to buy. Either all lines are bought, or none. A SKU may be on several lines. */
   lines: PurchaseLine[];
-  /** `wallet` pays at once. `external` is an outside provider, and opens an unknown customer. */
-  payment: "wallet" | "external";
+  /**
+   * `wallet` pays at once, and `external` is an outside provider. With `invoice`, the sale counts at once, and the
+   * customer pays later. The last two open an unknown customer.
+   */
+  payment: "wallet" | "external" | "invoice";
   /**
    * The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a whole number of
    * the currency's smallest coin. The default is the unnamed currency.
@@ -569,6 +655,8 @@ export type Purchase = {
   currency?: string | null;
   /** An amount that is subtracted from the sum of the lines. */
   discount?: Decimal | null;
+  /** When the invoice has to be paid. kassa only stores this time. Allowed only if `payment` is `invoice`. */
+  due_at?: string | null;
   /** The purchase is refused unless this is its total. */
   expected_total?: Decimal | null;
   /**
@@ -582,8 +670,8 @@ export type Purchase = {
    */
   metadata?: Record<string, string> | null;
   /**
-   * The payment provider's id of the payment. Allowed only if `payment` is `external` and `hold_seconds` is
-   * absent.
+   * The payment provider's id of the payment, or your id of the invoice. Not allowed with `wallet`, nor with
+   * `hold_seconds`.
    */
   reference?: string | null;
   /** The id of a hold of the same customer. That hold ends, and this order takes over the units that it needs. */
@@ -594,7 +682,7 @@ export type Purchase = {
   tax_included?: boolean | null;
   /** A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. */
   tax_region?: string | null;
-  /** The part of the total that the wallet pays at once. Allowed only if `payment` is `external`. */
+  /** The part of the total that the wallet pays at once. Allowed only if `payment` is `external` or `invoice`. */
   wallet_amount?: Decimal | null;
 };
 
@@ -635,8 +723,11 @@ export type PurchaseRow = {
   id: string;
   /** The items to buy. Either all lines are bought, or none. A SKU may be on several lines. */
   lines: PurchaseLine[];
-  /** `wallet` pays at once. `external` is an outside provider, and opens an unknown customer. */
-  payment: "wallet" | "external";
+  /**
+   * `wallet` pays at once, and `external` is an outside provider. With `invoice`, the sale counts at once, and the
+   * customer pays later. The last two open an unknown customer.
+   */
+  payment: "wallet" | "external" | "invoice";
   /**
    * The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a whole number of
    * the currency's smallest coin. The default is the unnamed currency.
@@ -644,6 +735,8 @@ export type PurchaseRow = {
   currency?: string | null;
   /** An amount that is subtracted from the sum of the lines. */
   discount?: Decimal | null;
+  /** When the invoice has to be paid. kassa only stores this time. Allowed only if `payment` is `invoice`. */
+  due_at?: string | null;
   /** The purchase is refused unless this is its total. */
   expected_total?: Decimal | null;
   /**
@@ -657,8 +750,8 @@ export type PurchaseRow = {
    */
   metadata?: Record<string, string> | null;
   /**
-   * The payment provider's id of the payment. Allowed only if `payment` is `external` and `hold_seconds` is
-   * absent.
+   * The payment provider's id of the payment, or your id of the invoice. Not allowed with `wallet`, nor with
+   * `hold_seconds`.
    */
   reference?: string | null;
   /** The id of a hold of the same customer. That hold ends, and this order takes over the units that it needs. */
@@ -669,7 +762,7 @@ export type PurchaseRow = {
   tax_included?: boolean | null;
   /** A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. */
   tax_region?: string | null;
-  /** The part of the total that the wallet pays at once. Allowed only if `payment` is `external`. */
+  /** The part of the total that the wallet pays at once. Allowed only if `payment` is `external` or `invoice`. */
   wallet_amount?: Decimal | null;
 };
 
@@ -677,8 +770,14 @@ export type Refund = {
   amount: Decimal;
   /** The part of `amount` that the shop has to pay back through the provider. */
   external_amount: Decimal;
+  failed: RefundFailure | null;
   id: string;
   lines: RefundedLine[];
+  /**
+   * The part of `amount` that only lowers the order's `outstanding`. It includes what the provider has failed to
+   * pay.
+   */
+  offset_amount: Decimal;
   reason: string;
   /** The provider's id of a settled refund or of its dispute. */
   reference: string | null;
@@ -697,6 +796,19 @@ export type Refund = {
   voided: RefundVoid | null;
   /** The part of `amount` that went to the wallet. */
   wallet_amount: Decimal;
+};
+
+/**
+ * The provider will never pay its part of the refund. That part has moved from `external_amount` to
+ * `offset_amount`.
+ */
+export type RefundFailure = {
+  /** The refund's former `external_amount`. */
+  amount: Decimal;
+  reason: string;
+  /** How many of the order's `refunds` came before the failure, this one included. */
+  refunds_before: number;
+  time: string;
 };
 
 /** Units to refund from one line of the order. Name that line by either `line` or `sku`. */
@@ -767,7 +879,10 @@ export type ReportSalesQuery = {
 };
 
 export type SalesReport = {
-  /** Sorted by day and currency. A day has rows only for the currencies with a sale, a refund or a void. */
+  /**
+   * Sorted by day and currency. A day has rows only for the currencies with a sale, a refund, a void, a failure or
+   * a payment.
+   */
   data: SalesRow[];
   /** Whether orders from before cluster level 3 are missing, because they are still being indexed. */
   truncated: boolean;
@@ -783,8 +898,18 @@ export type SalesRow = {
   external_refunds: Decimal;
   /** The part of `sales` that payment providers took. */
   external_sales: Decimal;
+  /** The `external_refunds` of any day that have failed on this day. */
+  failed_refunds: Decimal;
+  /** The part of `sales` that invoices left unpaid. */
+  invoiced_sales: Decimal;
+  /** The part of `refunds` that only lowered what is outstanding. */
+  offset_refunds: Decimal;
   /** How many orders were paid. */
   orders: number;
+  /** The sum of the payments via `other`. */
+  other_payments: Decimal;
+  /** The sum of the payments via `provider`. Here and below, money that went to customers counts as negative. */
+  provider_payments: Decimal;
   /** The tax that `refunds` contains. */
   refunded_tax: Decimal;
   /** The amount that was refunded on this day, for orders of any day. */
@@ -793,14 +918,18 @@ export type SalesRow = {
   sales: Decimal;
   /** The tax that `sales` contains. */
   tax: Decimal;
-  /** The part of `voided_refunds` that payment providers have failed to pay, or have reversed. */
+  /** The part of `voided_refunds` that payment providers had to pay, or had settled. */
   voided_external_refunds: Decimal;
+  /** The part of `voided_refunds` that was offset, or had failed. */
+  voided_offset_refunds: Decimal;
   /** The refunds of any day that were voided on this day. Subtract this amount from `refunds`. */
   voided_refunds: Decimal;
   /** The tax that `voided_refunds` contains. */
   voided_tax: Decimal;
   /** The part of `voided_refunds` that was taken back from wallets. */
   voided_wallet_refunds: Decimal;
+  /** The sum of the payments via `wallet`. */
+  wallet_payments: Decimal;
   /** The part of `refunds` that went to wallets. */
   wallet_refunds: Decimal;
   /** The part of `sales` that wallets paid. */

@@ -103,9 +103,10 @@ class Operations(Transport):
         id: str,
         *,
         lines: Sequence[types.PurchaseLine],
-        payment: Literal["wallet", "external"],
+        payment: Literal["wallet", "external", "invoice"],
         currency: str | None = None,
         discount: Decimal | str | None = None,
+        due_at: datetime | str | None = None,
         expected_total: Decimal | str | None = None,
         hold_seconds: int | None = None,
         metadata: Mapping[str, str] | None = None,
@@ -121,17 +122,20 @@ class Operations(Transport):
 
         Args:
             lines: The items to buy. Either all lines are bought, or none. A SKU may be on several lines.
-            payment: `wallet` pays at once. `external` is an outside provider, and opens an unknown customer.
+            payment: `wallet` pays at once, and `external` is an outside provider. With `invoice`, the sale counts
+                at once, and the customer pays later. The last two open an unknown customer.
             currency: The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a
                 whole number of the currency's smallest coin. The default is the unnamed currency.
             discount: An amount that is subtracted from the sum of the lines.
+            due_at: When the invoice has to be paid. kassa only stores this time. Allowed only if `payment` is
+                `invoice`.
             expected_total: The purchase is refused unless this is its total.
             hold_seconds: How long the units are held while the order waits for its capture or release. Allowed only
                 if `payment` is `external`. Without this field, the order is paid at once.
             metadata: The shop's own notes: up to 16 strings, and 1,024 bytes with their keys. They cannot be
                 erased, so send no personal data.
-            reference: The payment provider's id of the payment. Allowed only if `payment` is `external` and
-                `hold_seconds` is absent.
+            reference: The payment provider's id of the payment, or your id of the invoice. Not allowed with
+                `wallet`, nor with `hold_seconds`.
             replaces: The id of a hold of the same customer. That hold ends, and this order takes over the units
                 that it needs.
             ship: Whether paid units stay on hand, as `committed`, until they are shipped. By default they leave
@@ -140,7 +144,7 @@ class Operations(Transport):
             tax_region: A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a
                 `tax_rate`.
             wallet_amount: The part of the total that the wallet pays at once. Allowed only if `payment` is
-                `external`.
+                `external` or `invoice`.
         """
         return decode(
             types.Order,
@@ -152,6 +156,7 @@ class Operations(Transport):
                     "payment": payment,
                     "currency": currency,
                     "discount": discount,
+                    "due_at": due_at,
                     "expected_total": expected_total,
                     "hold_seconds": hold_seconds,
                     "metadata": metadata,
@@ -199,6 +204,40 @@ class Operations(Transport):
             ),
         )
 
+    def record_payment(
+        self,
+        customer: str,
+        id: str,
+        payment: str,
+        *,
+        amount: Decimal | str,
+        reason: str,
+        via: Literal["provider", "wallet", "other"],
+        if_version: int | None = None,
+        reference: str | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Record money that has moved for an order, such as the transfer for an invoice, or a chargeback.
+
+        Args:
+            amount: Positive if the money came to the shop, and negative if it went to the customer.
+            reason: Why, for people.
+            via: `provider` is for money that the provider has withdrawn or returned, as in a chargeback. With
+                `wallet`, kassa moves store credit. `other` is for a bank transfer, or cash.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+            reference: The provider's or the bank's id of the payment.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "PUT",
+                path("/v1/customers/{}/orders/{}/payments/{}", customer, id, payment),
+                body={"amount": amount, "reason": reason, "via": via, "if_version": if_version, "reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
     def refund_order(
         self,
         customer: str,
@@ -217,7 +256,8 @@ class Operations(Transport):
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.
+        """Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset
+        first.
 
         Args:
             reason: Why, for people.
@@ -229,16 +269,16 @@ class Operations(Transport):
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
-            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`
-                or `taxes`, and cannot go with `to`.
+            settled: Records a refund that the provider has already paid, if you know what the money was for.
+                Otherwise record a payment. It needs `amount` or `taxes`, and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
                 rest of the order. An order with several rates takes `taxes` instead.
             taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
                 `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
                 or else to all rates.
-            to: `wallet` makes the whole refund store credit. By default the provider pays back first, and the
-                wallet gets the rest.
+            to: What the customer owes is always offset first. `wallet` makes all the rest store credit. By default
+                the provider pays back first, and the wallet gets only what it has paid.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
                 if nothing has been shipped, also the lines without stock.
         """
@@ -263,6 +303,34 @@ class Operations(Transport):
             ),
         )
 
+    def fail_refund(
+        self,
+        customer: str,
+        id: str,
+        refund: str,
+        *,
+        reason: str,
+        if_version: int | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that
+        money.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "POST",
+                path("/v1/customers/{}/orders/{}/refunds/{}/fail", customer, id, refund),
+                body={"reason": reason, "if_version": if_version},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
     def void_refund(
         self,
         customer: str,
@@ -273,8 +341,8 @@ class Operations(Transport):
         if_version: int | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
-        failed or reversed its part.
+        """Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This
+        recalls nothing from the provider.
 
         Args:
             reason: Why, for people.
@@ -555,6 +623,7 @@ class Operations(Transport):
         to: datetime | str | None = None,
         sku: str | None = None,
         order: Literal["newest", "oldest"] | None = None,
+        outstanding: Literal["nonzero"] | None = None,
     ) -> List[types.Order]:
         """Find orders of all customers, by default newest first.
 
@@ -570,6 +639,7 @@ class Operations(Transport):
             sku: Only orders that hold units of this item, or have some left to ship. It needs `state` or
                 `fulfilment`.
             order: Which orders come first. The default is `newest`.
+            outstanding: Only orders on which the customer or the shop owes money. It cannot go with `state`.
         """
         return List(
             self,
@@ -586,6 +656,7 @@ class Operations(Transport):
                 "to": to,
                 "sku": sku,
                 "order": order,
+                "outstanding": outstanding,
             },
         )
 
@@ -632,6 +703,39 @@ class Operations(Transport):
             ),
         )
 
+    def record_payment_by_ref(
+        self,
+        ref: str,
+        payment: str,
+        *,
+        amount: Decimal | str,
+        reason: str,
+        via: Literal["provider", "wallet", "other"],
+        if_version: int | None = None,
+        reference: str | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Record money that has moved for an order, such as the transfer for an invoice, or a chargeback.
+
+        Args:
+            amount: Positive if the money came to the shop, and negative if it went to the customer.
+            reason: Why, for people.
+            via: `provider` is for money that the provider has withdrawn or returned, as in a chargeback. With
+                `wallet`, kassa moves store credit. `other` is for a bank transfer, or cash.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+            reference: The provider's or the bank's id of the payment.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "PUT",
+                path("/v1/orders/{}/payments/{}", ref, payment),
+                body={"amount": amount, "reason": reason, "via": via, "if_version": if_version, "reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
     def refund_order_by_ref(
         self,
         ref: str,
@@ -649,7 +753,8 @@ class Operations(Transport):
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.
+        """Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset
+        first.
 
         Args:
             reason: Why, for people.
@@ -661,16 +766,16 @@ class Operations(Transport):
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
-            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`
-                or `taxes`, and cannot go with `to`.
+            settled: Records a refund that the provider has already paid, if you know what the money was for.
+                Otherwise record a payment. It needs `amount` or `taxes`, and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
                 rest of the order. An order with several rates takes `taxes` instead.
             taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
                 `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
                 or else to all rates.
-            to: `wallet` makes the whole refund store credit. By default the provider pays back first, and the
-                wallet gets the rest.
+            to: What the customer owes is always offset first. `wallet` makes all the rest store credit. By default
+                the provider pays back first, and the wallet gets only what it has paid.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
                 if nothing has been shipped, also the lines without stock.
         """
@@ -695,11 +800,32 @@ class Operations(Transport):
             ),
         )
 
+    def fail_refund_by_ref(
+        self, ref: str, refund: str, *, reason: str, if_version: int | None = None, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that
+        money.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "POST",
+                path("/v1/orders/{}/refunds/{}/fail", ref, refund),
+                body={"reason": reason, "if_version": if_version},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
     def void_refund_by_ref(
         self, ref: str, refund: str, *, reason: str, if_version: int | None = None, idempotency_key: str | None = None
     ) -> types.Order:
-        """Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
-        failed or reversed its part.
+        """Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This
+        recalls nothing from the provider.
 
         Args:
             reason: Why, for people.
@@ -903,9 +1029,10 @@ class AsyncOperations(AsyncTransport):
         id: str,
         *,
         lines: Sequence[types.PurchaseLine],
-        payment: Literal["wallet", "external"],
+        payment: Literal["wallet", "external", "invoice"],
         currency: str | None = None,
         discount: Decimal | str | None = None,
+        due_at: datetime | str | None = None,
         expected_total: Decimal | str | None = None,
         hold_seconds: int | None = None,
         metadata: Mapping[str, str] | None = None,
@@ -921,17 +1048,20 @@ class AsyncOperations(AsyncTransport):
 
         Args:
             lines: The items to buy. Either all lines are bought, or none. A SKU may be on several lines.
-            payment: `wallet` pays at once. `external` is an outside provider, and opens an unknown customer.
+            payment: `wallet` pays at once, and `external` is an outside provider. With `invoice`, the sale counts
+                at once, and the customer pays later. The last two open an unknown customer.
             currency: The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a
                 whole number of the currency's smallest coin. The default is the unnamed currency.
             discount: An amount that is subtracted from the sum of the lines.
+            due_at: When the invoice has to be paid. kassa only stores this time. Allowed only if `payment` is
+                `invoice`.
             expected_total: The purchase is refused unless this is its total.
             hold_seconds: How long the units are held while the order waits for its capture or release. Allowed only
                 if `payment` is `external`. Without this field, the order is paid at once.
             metadata: The shop's own notes: up to 16 strings, and 1,024 bytes with their keys. They cannot be
                 erased, so send no personal data.
-            reference: The payment provider's id of the payment. Allowed only if `payment` is `external` and
-                `hold_seconds` is absent.
+            reference: The payment provider's id of the payment, or your id of the invoice. Not allowed with
+                `wallet`, nor with `hold_seconds`.
             replaces: The id of a hold of the same customer. That hold ends, and this order takes over the units
                 that it needs.
             ship: Whether paid units stay on hand, as `committed`, until they are shipped. By default they leave
@@ -940,7 +1070,7 @@ class AsyncOperations(AsyncTransport):
             tax_region: A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a
                 `tax_rate`.
             wallet_amount: The part of the total that the wallet pays at once. Allowed only if `payment` is
-                `external`.
+                `external` or `invoice`.
         """
         return decode(
             types.Order,
@@ -952,6 +1082,7 @@ class AsyncOperations(AsyncTransport):
                     "payment": payment,
                     "currency": currency,
                     "discount": discount,
+                    "due_at": due_at,
                     "expected_total": expected_total,
                     "hold_seconds": hold_seconds,
                     "metadata": metadata,
@@ -999,6 +1130,40 @@ class AsyncOperations(AsyncTransport):
             ),
         )
 
+    async def record_payment(
+        self,
+        customer: str,
+        id: str,
+        payment: str,
+        *,
+        amount: Decimal | str,
+        reason: str,
+        via: Literal["provider", "wallet", "other"],
+        if_version: int | None = None,
+        reference: str | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Record money that has moved for an order, such as the transfer for an invoice, or a chargeback.
+
+        Args:
+            amount: Positive if the money came to the shop, and negative if it went to the customer.
+            reason: Why, for people.
+            via: `provider` is for money that the provider has withdrawn or returned, as in a chargeback. With
+                `wallet`, kassa moves store credit. `other` is for a bank transfer, or cash.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+            reference: The provider's or the bank's id of the payment.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "PUT",
+                path("/v1/customers/{}/orders/{}/payments/{}", customer, id, payment),
+                body={"amount": amount, "reason": reason, "via": via, "if_version": if_version, "reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
     async def refund_order(
         self,
         customer: str,
@@ -1017,7 +1182,8 @@ class AsyncOperations(AsyncTransport):
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.
+        """Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset
+        first.
 
         Args:
             reason: Why, for people.
@@ -1029,16 +1195,16 @@ class AsyncOperations(AsyncTransport):
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
-            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`
-                or `taxes`, and cannot go with `to`.
+            settled: Records a refund that the provider has already paid, if you know what the money was for.
+                Otherwise record a payment. It needs `amount` or `taxes`, and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
                 rest of the order. An order with several rates takes `taxes` instead.
             taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
                 `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
                 or else to all rates.
-            to: `wallet` makes the whole refund store credit. By default the provider pays back first, and the
-                wallet gets the rest.
+            to: What the customer owes is always offset first. `wallet` makes all the rest store credit. By default
+                the provider pays back first, and the wallet gets only what it has paid.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
                 if nothing has been shipped, also the lines without stock.
         """
@@ -1063,6 +1229,34 @@ class AsyncOperations(AsyncTransport):
             ),
         )
 
+    async def fail_refund(
+        self,
+        customer: str,
+        id: str,
+        refund: str,
+        *,
+        reason: str,
+        if_version: int | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that
+        money.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "POST",
+                path("/v1/customers/{}/orders/{}/refunds/{}/fail", customer, id, refund),
+                body={"reason": reason, "if_version": if_version},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
     async def void_refund(
         self,
         customer: str,
@@ -1073,8 +1267,8 @@ class AsyncOperations(AsyncTransport):
         if_version: int | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
-        failed or reversed its part.
+        """Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This
+        recalls nothing from the provider.
 
         Args:
             reason: Why, for people.
@@ -1355,6 +1549,7 @@ class AsyncOperations(AsyncTransport):
         to: datetime | str | None = None,
         sku: str | None = None,
         order: Literal["newest", "oldest"] | None = None,
+        outstanding: Literal["nonzero"] | None = None,
     ) -> AsyncList[types.Order]:
         """Find orders of all customers, by default newest first.
 
@@ -1370,6 +1565,7 @@ class AsyncOperations(AsyncTransport):
             sku: Only orders that hold units of this item, or have some left to ship. It needs `state` or
                 `fulfilment`.
             order: Which orders come first. The default is `newest`.
+            outstanding: Only orders on which the customer or the shop owes money. It cannot go with `state`.
         """
         return AsyncList(
             self,
@@ -1386,6 +1582,7 @@ class AsyncOperations(AsyncTransport):
                 "to": to,
                 "sku": sku,
                 "order": order,
+                "outstanding": outstanding,
             },
         )
 
@@ -1434,6 +1631,39 @@ class AsyncOperations(AsyncTransport):
             ),
         )
 
+    async def record_payment_by_ref(
+        self,
+        ref: str,
+        payment: str,
+        *,
+        amount: Decimal | str,
+        reason: str,
+        via: Literal["provider", "wallet", "other"],
+        if_version: int | None = None,
+        reference: str | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Record money that has moved for an order, such as the transfer for an invoice, or a chargeback.
+
+        Args:
+            amount: Positive if the money came to the shop, and negative if it went to the customer.
+            reason: Why, for people.
+            via: `provider` is for money that the provider has withdrawn or returned, as in a chargeback. With
+                `wallet`, kassa moves store credit. `other` is for a bank transfer, or cash.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+            reference: The provider's or the bank's id of the payment.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "PUT",
+                path("/v1/orders/{}/payments/{}", ref, payment),
+                body={"amount": amount, "reason": reason, "via": via, "if_version": if_version, "reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
     async def refund_order_by_ref(
         self,
         ref: str,
@@ -1451,7 +1681,8 @@ class AsyncOperations(AsyncTransport):
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.
+        """Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset
+        first.
 
         Args:
             reason: Why, for people.
@@ -1463,16 +1694,16 @@ class AsyncOperations(AsyncTransport):
             if_version: The request is refused unless the order's current `version` equals this number. A repeat
                 ignores this field.
             reference: With `settled`: the provider's id of the refund or of the dispute.
-            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`
-                or `taxes`, and cannot go with `to`.
+            settled: Records a refund that the provider has already paid, if you know what the money was for.
+                Otherwise record a payment. It needs `amount` or `taxes`, and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
                 rest of the order. An order with several rates takes `taxes` instead.
             taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
                 `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
                 or else to all rates.
-            to: `wallet` makes the whole refund store credit. By default the provider pays back first, and the
-                wallet gets the rest.
+            to: What the customer owes is always offset first. `wallet` makes all the rest store credit. By default
+                the provider pays back first, and the wallet gets only what it has paid.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
                 if nothing has been shipped, also the lines without stock.
         """
@@ -1497,11 +1728,32 @@ class AsyncOperations(AsyncTransport):
             ),
         )
 
+    async def fail_refund_by_ref(
+        self, ref: str, refund: str, *, reason: str, if_version: int | None = None, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Record that the provider has not paid a refund's `external_amount`, and never will. The shop then owes that
+        money.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "POST",
+                path("/v1/orders/{}/refunds/{}/fail", ref, refund),
+                body={"reason": reason, "if_version": if_version},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
     async def void_refund_by_ref(
         self, ref: str, refund: str, *, reason: str, if_version: int | None = None, idempotency_key: str | None = None
     ) -> types.Order:
-        """Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
-        failed or reversed its part.
+        """Take back the money of a refund that was entered by mistake, or of a write-off whose money has come. This
+        recalls nothing from the provider.
 
         Args:
             reason: Why, for people.

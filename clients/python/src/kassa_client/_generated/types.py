@@ -22,11 +22,13 @@ __all__ = [
     "Location",
     "Order",
     "OrderLine",
+    "OrderPayment",
     "OrderVersion",
     "Problem",
     "PurchaseLine",
     "PurchaseRow",
     "Refund",
+    "RefundFailure",
     "RefundLine",
     "RefundTax",
     "RefundVoid",
@@ -77,11 +79,13 @@ class Entry:
     """The item, location or customer that has changed. For `batch.loaded` and `history.forked` it is `null`, and
     so are `version`, `delta` and `balance`. """
     actor: str | None
-    """The name of the token that made a refund, a shipment, a correction, an adjustment or a change of an item. """
+    """The name of the token that made a refund, a shipment, a payment, a correction, an adjustment or a change of
+    an item. """
     adjustment: str | None
     """The id of an adjustment. """
     amount: Decimal | None
-    """The total of the order or cart, or the sum refunded or voided. Only a customer's entry has an amount. """
+    """The total of the order or cart, the sum refunded, voided or failed, or a payment's amount with its sign.
+    Only a customer's entry has an amount. """
     balance: Decimal | None
     """The item's units on hand, or the money in the customer's wallet, after the change. """
     cart: str | None
@@ -92,7 +96,7 @@ class Entry:
     """The named currency of an order or of a wallet's adjustment. `delta`, `balance` and `amount` always count the
     unnamed currency, so `delta` and `amount` are then 0. """
     currency_amount: Decimal | None
-    """The order's total, or the sum refunded, in `currency`. """
+    """What `amount` would be, in `currency`. """
     currency_balance: Decimal | None
     """The wallet's money in `currency` after the change. """
     currency_delta: Decimal | None
@@ -102,20 +106,32 @@ class Entry:
     expires_at: datetime | None
     """For `order.held` and `order.extended`: when the hold ends. """
     external_amount: Decimal | None
-    """The provider's part of the order's total or of the refund, in the order's currency. """
+    """The provider's part of the order's total, of the refund or of the payment, in the order's currency. For
+    `order.refund_failed`: what the provider has not paid. """
     held: int | None
     """The units of the item or location that wait for a payment, after the change. """
     item: Listing | None
     """For `item.changed`: the item's new settings. """
     kind: str
     """The kind of change, such as `stock.sold` or `cart.paid`. Later releases may add kinds. """
+    offset_amount: Decimal | None
+    """The part of a refund, or of a voided one, that only lowered the order's `outstanding`. It is in the order's
+    currency. """
     order: OrderVersion | None
+    outstanding_delta: Decimal | None
+    """The change of the order's `outstanding`, in the order's currency. Each of a customer's entries about an
+    order has it. """
+    payment: str | None
+    """The id of a payment. """
+    payment_reference: str | None
+    """For a payment: the provider's or the bank's id of it. """
     price: Decimal | None
     """The price in the unnamed currency. Only an item's entry has a price. """
     reason: str | None
-    """For an adjustment, a refund or a void, this is the reason that the client gave. For a newly opened account,
-    it says why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was
-    loaded: `items`, `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`. """
+    """For an adjustment, a refund, a void, a failure or a payment, this is the reason that the client gave. For a
+    newly opened account, it says why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says
+    which test data was loaded: `items`, `customers` or `carts`. For `history.forked`, it is `restore` or
+    `recovery`. """
     refund: str | None
     """The id of a refund. """
     refund_reference: str | None
@@ -137,8 +153,10 @@ class Entry:
     time: datetime
     version: int | None
     """The account's version after this entry, which is one more than in the account's previous entry. """
+    via: str | None
+    """For a payment: `provider`, `wallet` or `other`. """
     wallet_amount: Decimal | None
-    """The wallet's part of the order's total or of the refund, in the order's currency. """
+    """The wallet's part of the order's total, of the refund or of the payment, in the order's currency. """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -246,6 +264,8 @@ class Order:
     """The currency of all amounts of the order, or `null` for the unnamed currency. """
     customer: str
     discount: Decimal
+    due_at: datetime | None
+    """When the invoice has to be paid. """
     expires_at: datetime | None
     """When the hold expires. It is `null` unless the order is `held`. """
     external_amount: Decimal
@@ -255,15 +275,20 @@ class Order:
     id: str
     lines: list[OrderLine]
     metadata: dict[str, str]
+    outstanding: Decimal
+    """The total, less the refunds, less the money that the shop holds for the order. Above 0 the customer owes it,
+    and below 0 the shop does. """
     paid_at: datetime | None
     """When the order was paid. It is `null` until then, and for a hold that was captured below cluster level 3. """
     payment: str | None
-    """How the order is paid: `wallet` or `external`. It is `null` if the order's id was released before any
-    purchase with that id arrived. """
+    """How the order is paid: `wallet`, `external` or `invoice`. It is `null` if the order's id was released before
+    any purchase with that id arrived. """
+    payments: list[OrderPayment]
+    """The money that has moved since the sale, apart from refunds, oldest first. """
     ref: str
     """An id that identifies the order by itself, without the customer's id. It is not a secret. """
     reference: str | None
-    """The provider's id of the payment. """
+    """The provider's id of the payment, or the shop's id of the invoice. """
     refunded: Decimal
     """The sum of the refunds that are not voided. """
     refunds: list[Refund]
@@ -275,7 +300,8 @@ class Order:
     """Whether paid units stay on hand until they are shipped. """
     shipments: list[Shipment]
     state: str
-    """`held`, `paid`, `released` or `expired`. Refunds and shipments leave an order `paid`. """
+    """`held`, `paid`, `released` or `expired`. An invoice is `paid` at once, and refunds, shipments and payments
+    leave an order `paid`. """
     tax: Decimal
     """The sum of the lines' taxes. """
     tax_included: bool
@@ -316,6 +342,21 @@ class OrderLine:
     """What the line costs, after its share of the order's discount. An order without a currency does not divide
     its discount among its lines, so their totals can add up to more than the order's total. """
     unit_price: Decimal
+
+
+@dataclass(frozen=True, kw_only=True)
+class OrderPayment:
+    amount: Decimal
+    """Positive if the money came to the shop, and negative if it went to the customer. """
+    id: str
+    reason: str
+    reference: str | None
+    """The provider's or the bank's id of the payment. """
+    refunds_before: int
+    """How many of the order's `refunds` came before the payment. """
+    time: datetime
+    via: str
+    """`provider`, `wallet` or `other`. """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -383,13 +424,16 @@ class PurchaseRow(TypedDict):
     id: str
     lines: Sequence[PurchaseLine]
     """The items to buy. Either all lines are bought, or none. A SKU may be on several lines. """
-    payment: Literal["wallet", "external"]
-    """`wallet` pays at once. `external` is an outside provider, and opens an unknown customer. """
+    payment: Literal["wallet", "external", "invoice"]
+    """`wallet` pays at once, and `external` is an outside provider. With `invoice`, the sale counts at once, and
+    the customer pays later. The last two open an unknown customer. """
     currency: NotRequired[str | None]
     """The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a whole number of
     the currency's smallest coin. The default is the unnamed currency. """
     discount: NotRequired[Decimal | str | None]
     """An amount that is subtracted from the sum of the lines. """
+    due_at: NotRequired[datetime | str | None]
+    """When the invoice has to be paid. kassa only stores this time. Allowed only if `payment` is `invoice`. """
     expected_total: NotRequired[Decimal | str | None]
     """The purchase is refused unless this is its total. """
     hold_seconds: NotRequired[int | None]
@@ -399,8 +443,8 @@ class PurchaseRow(TypedDict):
     """The shop's own notes: up to 16 strings, and 1,024 bytes with their keys. They cannot be erased, so send no
     personal data. """
     reference: NotRequired[str | None]
-    """The payment provider's id of the payment. Allowed only if `payment` is `external` and `hold_seconds` is
-    absent. """
+    """The payment provider's id of the payment, or your id of the invoice. Not allowed with `wallet`, nor with
+    `hold_seconds`. """
     replaces: NotRequired[str | None]
     """The id of a hold of the same customer. That hold ends, and this order takes over the units that it needs. """
     ship: NotRequired[bool | None]
@@ -411,7 +455,7 @@ class PurchaseRow(TypedDict):
     tax_region: NotRequired[str | None]
     """A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. """
     wallet_amount: NotRequired[Decimal | str | None]
-    """The part of the total that the wallet pays at once. Allowed only if `payment` is `external`. """
+    """The part of the total that the wallet pays at once. Allowed only if `payment` is `external` or `invoice`. """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -419,8 +463,12 @@ class Refund:
     amount: Decimal
     external_amount: Decimal
     """The part of `amount` that the shop has to pay back through the provider. """
+    failed: RefundFailure | None
     id: str
     lines: list[RefundedLine]
+    offset_amount: Decimal
+    """The part of `amount` that only lowers the order's `outstanding`. It includes what the provider has failed to
+    pay. """
     reason: str
     reference: str | None
     """The provider's id of a settled refund or of its dispute. """
@@ -437,6 +485,19 @@ class Refund:
     voided: RefundVoid | None
     wallet_amount: Decimal
     """The part of `amount` that went to the wallet. """
+
+
+@dataclass(frozen=True, kw_only=True)
+class RefundFailure:
+    """The provider will never pay its part of the refund. That part has moved from `external_amount` to
+    `offset_amount`."""
+
+    amount: Decimal
+    """The refund's former `external_amount`. """
+    reason: str
+    refunds_before: int
+    """How many of the order's `refunds` came before the failure, this one included. """
+    time: datetime
 
 
 class RefundLine(TypedDict):
@@ -511,7 +572,8 @@ class RefusedPurchase:
 @dataclass(frozen=True, kw_only=True)
 class SalesReport:
     data: list[SalesRow]
-    """Sorted by day and currency. A day has rows only for the currencies with a sale, a refund or a void. """
+    """Sorted by day and currency. A day has rows only for the currencies with a sale, a refund, a void, a failure
+    or a payment. """
     truncated: bool
     """Whether orders from before cluster level 3 are missing, because they are still being indexed. """
 
@@ -527,8 +589,18 @@ class SalesRow:
     """The part of `refunds` that payment providers have to pay, or have settled. """
     external_sales: Decimal
     """The part of `sales` that payment providers took. """
+    failed_refunds: Decimal
+    """The `external_refunds` of any day that have failed on this day. """
+    invoiced_sales: Decimal
+    """The part of `sales` that invoices left unpaid. """
+    offset_refunds: Decimal
+    """The part of `refunds` that only lowered what is outstanding. """
     orders: int
     """How many orders were paid. """
+    other_payments: Decimal
+    """The sum of the payments via `other`. """
+    provider_payments: Decimal
+    """The sum of the payments via `provider`. Here and below, money that went to customers counts as negative. """
     refunded_tax: Decimal
     """The tax that `refunds` contains. """
     refunds: Decimal
@@ -538,13 +610,17 @@ class SalesRow:
     tax: Decimal
     """The tax that `sales` contains. """
     voided_external_refunds: Decimal
-    """The part of `voided_refunds` that payment providers have failed to pay, or have reversed. """
+    """The part of `voided_refunds` that payment providers had to pay, or had settled. """
+    voided_offset_refunds: Decimal
+    """The part of `voided_refunds` that was offset, or had failed. """
     voided_refunds: Decimal
     """The refunds of any day that were voided on this day. Subtract this amount from `refunds`. """
     voided_tax: Decimal
     """The tax that `voided_refunds` contains. """
     voided_wallet_refunds: Decimal
     """The part of `voided_refunds` that was taken back from wallets. """
+    wallet_payments: Decimal
+    """The sum of the payments via `wallet`. """
     wallet_refunds: Decimal
     """The part of `refunds` that went to wallets. """
     wallet_sales: Decimal

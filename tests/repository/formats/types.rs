@@ -262,6 +262,7 @@ pub const UNLISTED: &[&str] = &[
     "kassa_server::operator::routes::Modules",
     // The bodies of `/v1` are JSON from clients, which the OpenAPI document and tests/processes/contract describe.
     "kassa_api::v1::bodies::NoFields",
+    "kassa_api::v1::bodies::corrections::Failure",
     "kassa_api::v1::bodies::corrections::Tracking",
     "kassa_api::v1::bodies::corrections::Void",
     "kassa_api::v1::bodies::customers::CustomerRow",
@@ -274,6 +275,7 @@ pub const UNLISTED: &[&str] = &[
     "kassa_api::v1::bodies::orders::RefundTax",
     "kassa_api::v1::bodies::orders::Shipment",
     "kassa_api::v1::bodies::orders::ShipmentLine",
+    "kassa_api::v1::bodies::payments::Payment",
     "kassa_api::v1::bodies::purchases::PurchaseLine",
     "kassa_api::v1::bodies::purchases::Purchases",
     "kassa_api::v1::containers::Ids",

@@ -34,7 +34,7 @@ fn random_histories_agree_with_the_model() {
 
 /// `seen` gains each kind of step, and whether it was taken.
 fn play_history(rng: &mut ChaCha8Rng, seen: &mut BTreeSet<(&str, bool)>) {
-    let (mut shop, gift, total) = (Shop::new(), rng.random_range(20..40), rng.random_range(1..=20));
+    let (mut shop, mut gift, total) = (Shop::new(), rng.random_range(20..40), rng.random_range(1..=20));
     let (from_wallet, currency) =
         (rng.random_range(0..=total) * rng.random_range(0..2), pick(&["", "currency=JPY"], rng));
     let (terms, from_wallet, by_card) = match rng.random_range(0..5) {
@@ -46,14 +46,19 @@ fn play_history(rng: &mut ChaCha8Rng, seen: &mut BTreeSet<(&str, bool)>) {
         &mut shop,
         &format!("(deposit {gift} {currency})\n(buy a '1 fee price={total} no_stock' {terms} {currency})"),
     );
-    // The customer spends the rest of the gift elsewhere, so that the wallet is sometimes too low.
-    let spent = (gift - from_wallet) * rng.random_range(0..2);
-    play(&mut shop, &format!("(buy b '1 fee price={spent} no_stock' wallet {currency})"));
     let mut books =
-        Books { price: total, balance: gift - from_wallet - spent, from_wallet, by_card, ..Books::default() };
+        Books { price: total, balance: gift - from_wallet, from_wallet, by_card, ..Books::default() };
     for number in 0..STEPS {
         if rng.random_bool(0.1) {
             play(&mut shop, &format!("(wait_until {})", number * DAY_SECONDS / 4));
+        }
+        // The customer spends the wallet's money elsewhere, so that a payment or a void may lack it.
+        if rng.random_bool(0.1) {
+            play(
+                &mut shop,
+                &format!("(buy b{number} '1 fee price={} no_stock' wallet {currency})", books.balance),
+            );
+            gift -= std::mem::take(&mut books.balance);
         }
         let step = draw_step(&books, rng);
         let (kind, command) = command_of(step, books.refunds.len());
@@ -61,12 +66,12 @@ fn play_history(rng: &mut ChaCha8Rng, seen: &mut BTreeSet<(&str, bool)>) {
         assert_eq!(is_taken, expected.is_some(), "{step:?} after {books:?}");
         seen.insert((kind, is_taken));
         books = expected.unwrap_or(books);
-        compare(&mut shop, &books, gift - spent);
+        compare(&mut shop, &books, gift);
     }
     if books.outstanding() != 0 {
         let last = Step::Pay { amount: books.outstanding(), via: Via::Other, reference: 0 };
         play(&mut shop, &format!("({})", command_of(last, 0).1));
-        compare(&mut shop, &books.after(last).expect("one payment settles any order"), gift - spent);
+        compare(&mut shop, &books.after(last).expect("one payment settles any order"), gift);
     }
     check_restored_sums(&mut shop);
 }

@@ -34,7 +34,7 @@ pub struct Books {
     pub from_wallet: i64,
     pub by_card: i64,
     pub otherwise: i64,
-    /// What payments have taken from the provider, and what they have put into the wallet.
+    /// What payments have taken from the provider, and what they have put into the wallet, without giving or taking it back.
     pub withdrawn: i64,
     pub credited: i64,
     pub provider_references: Vec<u8>,
@@ -106,7 +106,7 @@ impl Books {
             }
             Via::Wallet => {
                 (amount < 0 || amount <= self.outstanding().max(self.credited)).then_some(())?;
-                self.credited -= amount;
+                self.credited = (self.credited - amount).max(0);
                 self.from_wallet += amount;
                 self.balance -= amount;
             }

@@ -141,8 +141,15 @@ export const SCENARIOS = {
     assert.equal((await direct.refund_order_by_ref(ref, "a", chargeback)).refunds[0].settled_amount, "0.5");
     assert.equal(await codeOf(direct.void_shipment_by_ref(ref, "b", { reason })), "already_returned");
     assert.equal((await direct.void_refund_by_ref(ref, "a", { reason })).refunds[0].voided.amount, "0.5");
+    await direct.refund_order_by_ref(ref, "b", { amount: "0.5", reason });
+    assert.equal((await direct.fail_refund_by_ref(ref, "b", { reason })).outstanding, "-0.5");
+    assert.equal(await codeOf(direct.fail_refund_by_ref(ref, "a", { reason })), "nothing_to_fail");
+    const { payments } = await direct.record_payment_by_ref(ref, "a", { amount: "-0.5", via: "wallet", reason });
+    assert.equal(payments[0].amount, "-0.5");
 
     const type = [
+      "order.payment_recorded",
+      "order.refund_failed",
       "order.refund_settled",
       "order.refund_voided",
       "order.shipment_tracked",

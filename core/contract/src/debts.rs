@@ -205,29 +205,40 @@ impl Order {
     fn check_paid_out(&self, amount: Money, via: Via) -> Result<(), String> {
         let (with_provider, with_shop) =
             (self.held_by_provider().above_zero(), self.held_by_shop().above_zero());
-        let (holder, most) = if via == Via::Provider && with_provider <= with_shop {
-            ("provider", with_provider)
+        if via == Via::Provider && amount > with_provider && with_provider < with_shop {
+            Err(format!(
+                "cannot pay out {amount}: the provider holds only {with_provider} for the order, so record money that \
+                 went another way via `other`"
+            ))
+        } else if amount > with_shop {
+            Err(format!(
+                "cannot pay out {amount}: the shop holds only {with_shop} for the order, so book the rest outside kassa"
+            ))
         } else {
-            ("shop", with_shop)
-        };
-        if amount <= most {
-            return Ok(());
+            Ok(())
         }
-        Err(format!(
-            "cannot pay out {amount}: the {holder} holds only {most} for the order, so book the rest outside kassa"
-        ))
     }
 
     fn check_received(&self, amount: Money, via: Via) -> Result<(), String> {
-        let paid_out = self.paid_via(via).below_zero();
+        // What earlier payments have paid out this way, and later ones have not taken back. Money that came before does not
+        // count against it, or a wrong payment could not be corrected by the opposite one.
+        let paid_out = (self.payments.iter())
+            .fold(Money::ZERO, |paid_out, it| (-it.amount_via(via) + paid_out).above_zero());
         let from_wallet = paid_out.max(self.outstanding().above_zero());
         let received = self.paid_later() + self.total - self.parts().unpaid + amount;
         match via {
-            Via::Provider if amount > paid_out => Err(format!(
-                "the provider cannot return {amount}: payments through it have taken only {paid_out}"
-            )),
+            Via::Provider if amount > paid_out => {
+                let advice = if self.standing_refunds().any(|refund| refund.settled) {
+                    "if the money of a settled refund has come back, void that refund, and record new money via `other`"
+                } else {
+                    "record new money via `other`"
+                };
+                Err(format!(
+                    "the provider cannot return {amount}: payments through it have taken only {paid_out}; {advice}"
+                ))
+            }
             Via::Wallet if amount > from_wallet => Err(format!(
-                "cannot take {amount} from the wallet: at most {from_wallet} is owed, or was paid into it"
+                "cannot take {amount} from the wallet: only {from_wallet} is owed, or was put there by payments"
             )),
             _ if received >= Money::LIMIT.into() => {
                 Err(format!("cannot take {amount}: the shop must receive less than 10^15 for one order"))

@@ -56,14 +56,18 @@ fn fields_that_do_not_fit_are_named() {
         (json!({"payment": "invoice", "hold_seconds": 60}), "/hold_seconds", "replace that hold"),
         (json!({"due_at": "2027-03-01T00:00:00Z"}), "/due_at", "only an invoice"),
         (json!({"payment": "invoice", "due_at": "2027-03-01"}), "/due_at", "with its zone"),
+        (json!({"payment": "invoice", "due_at": "0027-03-01T00:00:00Z"}), "/due_at", "check the year"),
     ] {
         is_refused(put(&new_order(), books(fields)), "bad_body", Some(pointer), words);
     }
-    let order = order_of(json!({"payment": "invoice"}));
+    let order = order_of(json!({"payment": "invoice", "due_at": "1970-01-01T00:00:01Z"}));
     is_refused(pay(&order, "a", "-0.00", "other"), "bad_body", Some("/amount"), "moves no money");
     is_refused(pay(&order, "a", "1", "bank"), "bad_body", Some("/via"), "\"other\"");
     is_refused(pay(&order, "a", "0.001", "other"), "bad_amount", Some("/amount"), "a multiple of 0.01");
-    has(pay(&order, "a", "0.01", "other"), json!({"outstanding": "99.99"}));
+    for (id, amount, outstanding) in [("in", "0.01", "99.99"), ("out", "-0.01", "100")] {
+        is_refused(pay(&order, id, amount, "provider"), "payment_exceeds_order", None, "via `other`");
+        has(pay(&order, id, amount, "other"), json!({"outstanding": outstanding}));
+    }
 
     for query in ["outstanding=1", "outstanding=nonzero&state=held"] {
         assert_eq!(send("GET", &format!("orders?{query}"), &Value::Null).status, 400, "{query}");
@@ -140,6 +144,18 @@ fn a_failed_refund_stands_and_is_owed() {
         json!({"via": "wallet", "wallet_amount": "-40", "currency_delta": "40", "currency_balance": "75"});
     let failure = json!({"kind": "order.refund_failed", "refund": "two", "external_amount": "40", "outstanding_delta": "-40"});
     has(entries(&customer, 2), json!([credit, failure]));
+}
+
+#[test]
+fn a_return_after_goodwill_is_credited_although_nothing_was_paid() {
+    let order = order_of(json!({"payment": "invoice"}));
+    has(
+        put(&format!("{order}/refunds/sorry"), json!({"amount": "5", "reason": ""})),
+        json!({"outstanding": "95"}),
+    );
+    is_refused(give_back(&order, "two", 2), "amount_needed", None, "that earlier refunds have not covered");
+    let uncovered = json!({"lines": [{"line": 0, "quantity": 2}], "amount": "45", "reason": ""});
+    has(put(&format!("{order}/refunds/two"), uncovered), json!({"outstanding": "50"}));
 }
 
 #[test]

@@ -148,6 +148,22 @@ fn the_list_the_reports_and_the_exports_of_a_quarter_agree_also_from_a_backup() 
         check_books(&cluster);
         let text = expect(0, kassa().args(["report", "--month=2025-02", "--zone=UTC", &cluster]));
         expect_test::expect![[r#"
+            in EUR
+              sold                  0 in 0 checkouts
+                external            0 in 0
+              refunded              200 in 2 refunds
+                external            0 in 0
+              wallets topped up     0
+              wallets adjusted down 0
+              tax in sales          0
+              tax in refunds        13.08
+              sold on invoice       0
+              refunds offset        180
+              offsets voided        0
+              refunds failed        25
+              paid via provider     -10
+              paid via wallet       0
+              paid via other        135
         "#]]
         .assert_eq(&text[text.find("in EUR").unwrap()..text.find("without a currency").unwrap()]);
     });

@@ -32,7 +32,10 @@ export type RefusedPurchase = Omit<wide.RefusedPurchase, "problem"> & { problem:
 export type OrderState = "held" | "paid" | "released" | "expired";
 export type Fulfilment = "open" | "partial" | "shipped" | "cancelled";
 
-export type Order = wide.Order & {
+export type OrderPayment = wide.OrderPayment & { via: wide.NewPayment["via"] };
+
+export type Order = Omit<wide.Order, "payments"> & {
+  payments: OrderPayment[];
   state: OrderState;
   fulfilment: Fulfilment | null;
   payment: wide.Purchase["payment"] | null;
@@ -42,9 +45,12 @@ export type NewRefund = wide.NewRefund & { to?: "wallet" | null };
 
 export type AccountName = wide.AccountName & { type: "customer" | "item" | "location" };
 
-type RefundKind = `order.${"refunded" | "credited" | "refund_settled" | "refund_voided"}`;
+type RefundKind = `order.${"refunded" | "credited" | "refund_settled" | "refund_voided" | "refund_failed"}`;
 type ShipmentKind = `order.${"shipped" | "shipment_tracked" | "shipment_voided"}`;
-type OrderKind = `order.${"held" | "extended" | "paid" | "released" | "expired"}` | RefundKind | ShipmentKind;
+type OrderKind =
+  | `order.${"held" | "extended" | "paid" | "released" | "expired" | "payment_recorded"}`
+  | RefundKind
+  | ShipmentKind;
 type CartKind = `cart.${"prepaid" | "paid" | "cancelled"}`;
 type AccountKind =
   | OrderKind
@@ -68,7 +74,8 @@ export type Entry<K extends EntryKind = EntryKind> = K extends unknown
   : never;
 
 type EntryFields<K> = Has<K, AccountKind, "version" | "delta" | "balance"> &
-  Has<K, OrderKind, "order" | "amount" | "wallet_amount" | "external_amount"> &
+  Has<K, OrderKind, "order" | "amount" | "wallet_amount" | "external_amount" | "outstanding_delta"> &
+  Has<K, "order.payment_recorded", "payment" | "via"> &
   Has<K, RefundKind, "refund"> &
   Has<K, ShipmentKind, "shipment"> &
   Has<K, CartKind, "cart" | "amount"> &

@@ -84,7 +84,7 @@ fn a_forged_payment_is_named() {
     payment("7 is outstanding, and only 6 is unrefunded", "transfer", |it| it.amount = signed(-1));
     payment("the provider pays back 1 more than it has taken", "dispute", |it| it.amount = signed(-7));
     payment("a payment exceeds its bounds", "dispute", |it| it.amount = signed(1));
-    payment("a payment exceeds its bounds", "transfer", |it| (it.amount, it.via) = (signed(7), Via::Wallet));
+    payment("a payment exceeds its bounds", "transfer", |it| it.via = Via::Provider);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_forged_invoice_or_offset_is_named() {
     });
     events("a refund's parts do not follow from what is owed", |event| {
         let OrderEvent::Refunded(refund) = event else { return };
-        refund.offset = Money::ZERO;
+        refund.offset = refund.amount;
     });
 }
 

@@ -6,6 +6,7 @@ use crate::problem::Problem;
 use crate::v1::containers::{List, Pairs};
 use crate::v1::currencies::IsoCurrency;
 use crate::v1::fields::{Amount, HoldSeconds, Id, Note, PaidBy, Quantity, Rate, Region, Time, bad_body};
+use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     self, LINES_MAX, METADATA_BYTES_MAX, METADATA_PAIRS_MAX, OrderName, Payment, Terms,
@@ -201,6 +202,9 @@ impl Purchase {
                 Err(("reference", "a hold is not paid yet: send the reference with its capture"))
             }
             (Payment::External, Some(HoldSeconds(seconds))) => Ok(Terms::Hold { seconds }),
+            (Payment::Invoice, None) if due_at == Some(LedgerTime::default()) => {
+                Err(("due_at", "the time is not after the start of 1970: check the year, or leave this out"))
+            }
             (Payment::Invoice, None) => Ok(Terms::Invoice { reference, due_at }),
             (Payment::Invoice, Some(_)) => Err((
                 "hold_seconds",

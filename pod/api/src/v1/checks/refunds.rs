@@ -21,9 +21,9 @@ use kassa_shop::payment::refunded_lines;
 const NO_VERSION: u64 = 0;
 
 const AFTER_EXCESS: &str = "an earlier refund has no lines, or has paid more than their value, and that money may have been \
-    for these units: send an `amount`, the part of their value that is still owed";
+    for these units: send an `amount`, the part of their value that earlier refunds have not covered";
 const WITH_DISCOUNT: &str = "the order has a discount and no currency, so these units have no exact share of its total: \
-    send an `amount`, the part of the total that was paid for them and is still owed";
+    send an `amount`, their part of the total, as far as earlier refunds have not covered it";
 
 pub(super) async fn send(
     attempt: &Attempt<'_>,

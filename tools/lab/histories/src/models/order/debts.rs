@@ -88,10 +88,11 @@ impl Placed {
         {
             return Err(REFERENCE_USED);
         }
-        let given: i128 = payments.iter().filter(|it| it.via == asked.via).map(|it| -it.amount.0).sum();
+        let this_way = payments.iter().filter(|it| it.via == asked.via);
+        let given = this_way.fold(0, |given, it| (given - it.amount.0).max(0));
         let most = match asked.via {
             Via::Provider => given,
-            Via::Wallet => given.max(self.outstanding()).max(0),
+            Via::Wallet => given.max(self.outstanding()),
             Via::Other => i128::MAX,
         };
         *after.held.via(asked.via) += asked.amount.0;

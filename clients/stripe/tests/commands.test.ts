@@ -66,13 +66,13 @@ describe("the worker", () => {
       const [matter, ...others] = await worker.matters();
       assert.deepEqual(
         [matter?.kind, matter?.order?.ref, matter?.amount, matter?.currency, others],
-        ["refund_unpaid", order.ref, "3", "EUR", []],
+        ["shop_owes", order.ref, "2", "EUR", []],
       );
       return matter!;
     };
     const { id, problem } = await eventually(listed);
-    assert.ok(problem.startsWith(String.raw`Refund "\"\u{202e}\u{2028}ALERT" has not`), problem);
-    assert.match(await worker.metrics(), /^kassa_stripe_open_matters\{kind="refund_unpaid"\} 1$/m);
+    assert.ok(problem.includes(String.raw`Refund "\"\u{202e}\u{2028}ALERT" has not`), problem);
+    assert.match(await worker.metrics(), /^kassa_stripe_open_matters\{kind="shop_owes"\} 1$/m);
     assert.equal((await worker.ask("POST", `/matters/${id}/dismiss`)).status, 204);
     await worker.kill();
     assert.ok(worker.log().includes(problem) && !worker.log().includes("\u202e"));
@@ -164,7 +164,7 @@ describe("the worker", () => {
       const found = [kept, lost].map((payment) =>
         matters.filter((it) => it.payment === payment).map((it) => `${it.kind} ${it.amount}`),
       );
-      assert.deepEqual(found, [["refund_mismatch 3"], ["charge_mismatch 8"]]);
+      assert.deepEqual(found, [["customer_owes 3"], ["charge_mismatch 8"]]);
     });
     await worker.kill();
   });

@@ -14,15 +14,15 @@ import {
   hold,
   payAtCheckout,
   placeHold,
+  recordPayment,
   refund,
   refundInDashboard,
   refundsAtStripe,
   ship,
   statusOf,
   TERMS,
-  voidRefund,
 } from "./sales.js";
-import { capture, cards, ONE_UNIT, open, recordsOf, settle, textOf } from "./settling.js";
+import { bookingsOf, capture, cards, ONE_UNIT, open, recordsOf, settle, textOf } from "./settling.js";
 import { eventually, kassa, startWorker, stripe } from "./setup.js";
 
 const IGNORED = { outcome: "ignored", matters: [] };
@@ -222,77 +222,91 @@ describe("an order without the tag that replaces a hold", () => {
 describe("money that the customer already has", () => {
   const RETURN = { lines: ONE_UNIT.lines };
 
-  test("as a refund without the label is not booked beside its unsent record, which is blocked", async () => {
+  test("as a refund without the label pays its unsent record, which is blocked", async () => {
     const { order, payment } = await sellByHand();
     await ship(order).then(() => refund(order, "old", RETURN));
     await refundInDashboard(payment, 500);
-    const listed = ["refund_unpaid 5", "withdrawal_unrecorded 5"];
-    for (const _ of ["before the block", "after it"]) {
-      assert.deepEqual([await settle(payment), await recordsOf(order)], [listed, ["0"]]);
-    }
+    assert.deepEqual(
+      [await settle(payment), await recordsOf(order), await bookingsOf(order)],
+      [[], ["failed"], ["-5"]],
+    );
     assert.match(Object.keys((await stripe.paymentIntents.retrieve(payment)).metadata).join(), /kassa_blocked_/);
-    assert.match(await textOf(payment), /as refund "old". If so, void that refund and do not pay it again/);
-    const { next_step } = (await cards.settle(payment)).matters[0]!;
-    assert.match(next_step, /^If re_\w+ at Stripe is this same money, only void refund "old", and pay nothing/);
-    await voidRefund(order, "old");
-    assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["voided", "5"]]);
-    await refund(order, "second", { ...RETURN, amount: "5" });
+    await refund(order, "second", RETURN);
     assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [500, 500]]);
   });
 
-  test("stays booked if it was booked before, and a refund beside a sent record is booked", async () => {
+  test("as a refund beside a sent record is other money", async () => {
     const { order, payment } = await sellByHand();
     await ship(order).then(() => refund(order, "sent", { amount: "1" }));
     await settle(payment);
     await refundInDashboard(payment, 100);
-    assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["0", "1"]]);
-    await refund(order, "old", { amount: "3" });
-    const { id: reference } = await refundInDashboard(payment, 300);
-    await refund(order, `${reference}-1`, { amount: "3", settled: true, reference });
-    assert.deepEqual([await settle(payment), await recordsOf(order)], [["refund_unpaid 3"], ["0", "1", "0", "3"]]);
+    assert.deepEqual([await settle(payment), await recordsOf(order)], [["customer_owes 1"], ["0"]]);
   });
 
-  test("is not booked beside a settled refund of the same amount that lacks Stripe's id", async () => {
-    for (const withdraw of [refundInDashboard, chargeBack]) {
-      const { order, payment } = await sellByHand();
-      await ship(order).then(() => refund(order, "by hand", { amount: "3", settled: true }));
-      await refundInDashboard(payment, 200);
-      await withdraw(payment, 300);
-      const listed = ["refund_mismatch 3", "withdrawal_unrecorded 3"];
-      assert.deepEqual([await settle(payment), await recordsOf(order)], [listed, ["3", "2"]]);
-      await voidRefund(order, "by hand");
-      assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["voided", "2", "3"]]);
+  test("because staff captured only a part is offset, and later refunds are paid in full", async () => {
+    const { order, payment } = await sellByHand(500);
+    assert.deepEqual([await settle(payment), await bookingsOf(order)], [["customer_owes 5"], ["-5"]]);
+    await refund(order, "missing", ONE_UNIT).then(ship);
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], []]);
+    await refund(order, "return", RETURN);
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [500]]);
+  });
+
+  test("is held back from a refund that came before its booking, and only the rest is booked", async () => {
+    const { order, payment } = await sellByHand(700);
+    await refund(order, "goodwill", { amount: "1" });
+    assert.deepEqual(
+      [await settle(payment), await bookingsOf(order)],
+      [["customer_owes 2", "card_not_charged 1"], ["-2"]],
+    );
+    await refund(order, "missing", { ...ONE_UNIT, amount: "5" });
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["card_not_charged 1"], [300]]);
+  });
+
+  test("is held back only up to the uncharged amount, which is not owed if the rest fails", async () => {
+    const { order, payment } = await sellByHand(700);
+    await refund(order, "missing", ONE_UNIT);
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["card_not_charged 3"], [200]]);
+    await failRefund((await refundsAtStripe(payment))[0]!);
+    assert.deepEqual([await settle(payment), await bookingsOf(order)], [["shop_owes 2"], ["-3"]]);
+  });
+
+  test("stays held back if staff book the uncharged amount afterwards", async () => {
+    const { order, payment } = await sellByHand(500);
+    await refund(order, "missing", ONE_UNIT).then(() => settle(payment));
+    await recordPayment(order, "-5", "provider", payment);
+    assert.deepEqual(
+      [await settle(payment), await bookingsOf(order), await cardRefunds(payment)],
+      [["card_not_charged 5"], ["-5", "5"], []],
+    );
+  });
+
+  test("is neither booked nor held back after staff have recorded the uncharged amount without its id", async () => {
+    for (const isSettled of [true, false]) {
+      const { order, payment } = await sellByHand(500);
+      if (!isSettled) await recordPayment(order, "-5", "provider");
+      await refund(order, "missing", { ...ONE_UNIT, amount: "5", settled: isSettled }).then(ship);
+      await refund(order, "return", RETURN);
+      assert.deepEqual(
+        [await settle(payment), await cardRefunds(payment), await bookingsOf(order)],
+        [["refund_mismatch 5"], [500], isSettled ? [] : ["-5"]],
+      );
     }
   });
 
-  test("because staff captured only a part is held back, and later refunds are paid", async () => {
-    const { order, payment } = await sellByHand(500);
-    assert.deepEqual(await settle(payment), ["charge_mismatch 5"]);
-    await refund(order, "missing", ONE_UNIT).then(ship);
-    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["card_not_charged 5"], []]);
-    assert.doesNotMatch(await textOf(payment), /again|Collect/);
-    await refund(order, "return", RETURN);
-    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["card_not_charged 5"], [500]]);
-  });
-
-  test("is held back only up to the uncharged amount, also after the rest has failed", async () => {
+  test("counts once if staff record the uncharged amount after the package", async () => {
     const { order, payment } = await sellByHand(700);
-    await refund(order, "goodwill", { amount: "1" });
-    assert.deepEqual(await settle(payment), ["charge_mismatch 2", "card_not_charged 1"]);
-    await refund(order, "missing", { ...ONE_UNIT, amount: "5" });
-    const held = ["card_not_charged 1", "card_not_charged 2"];
-    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [held, [300]]);
-    await failRefund((await refundsAtStripe(payment))[0]!).then(() => settle(payment));
-    await refund(order, "again", { amount: "5" });
-    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [held, [300]]);
+    await settle(payment);
+    await recordPayment(order, "-3", "provider");
+    assert.deepEqual(await settle(payment), ["refund_mismatch 3", "customer_owes 3"]);
   });
+});
 
-  test("is not held back after staff have recorded the uncharged amount as settled", async () => {
-    const { order, payment } = await sellByHand(500);
-    await refund(order, "missing", { ...ONE_UNIT, amount: "5", settled: true }).then(ship);
-    await refund(order, "return", RETURN);
-    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["refund_mismatch 5"], [500]]);
-  });
+test("a charge that is too large is listed, and is not booked", async () => {
+  const { order } = await placeHold();
+  const payment = await authorize(order, { ...AUTOMATIC, amount: 900 });
+  await capture(order, payment);
+  assert.deepEqual([await settle(payment), await bookingsOf(order)], [["charge_mismatch 1"], []]);
 });
 
 describe("a paid order whose card is not charged", () => {
@@ -338,15 +352,27 @@ describe("a paid order whose card is not charged", () => {
     await worker.kill();
   });
 
-  test("lists a later return, since staff may have collected a failed debit in another way", async () => {
+  test("owes a later return if staff have collected a failed debit in another way", async () => {
     const { order } = await placeHold({ wallet_amount: "0" });
     const payment = await authorize(order, DEBIT);
     await capture(order, payment).then(ship);
     await endDebit(payment, "failed");
     assert.deepEqual(await settle(payment), ["card_not_charged 10"]);
+    await recordPayment(order, "10", "other");
+    assert.deepEqual(await settle(payment), []);
     await refund(order, "return", { lines: [{ line: 0, quantity: 2 }] });
-    assert.deepEqual(await settle(payment), ["card_not_charged 10"]);
-    assert.match(await textOf(payment), /^No card gets refund "return"/);
+    assert.deepEqual(await settle(payment), ["shop_owes 10"]);
+  });
+
+  test("owes a cancellation if the customer completes a failed debit afterwards", async () => {
+    const { order } = await placeHold({ wallet_amount: "0" });
+    const payment = await authorize(order, DEBIT);
+    await capture(order, payment);
+    assert.deepEqual([await settle(payment), await bookingsOf(order)], [["card_not_charged 10"], []]);
+    await endDebit(payment, "failed").then(() => settle(payment));
+    await refund(order, "cancel", { unshipped: true });
+    await stripe.paymentIntents.confirm(payment, { payment_method: "pm_card_visa" });
+    assert.deepEqual([await settle(payment), await bookingsOf(order)], [["shop_owes 10"], ["-10", "10"]]);
   });
 });
 
@@ -357,9 +383,16 @@ test("a matter's figures add up in both systems, also with a wallet's part", asy
   await refund(order, "credit", { amount: "0.25", to: "wallet" });
   await settle(payment);
   await chargeBack(payment, 300);
+  await recordPayment(order, "1", "other");
   assert.deepEqual((await cards.settle(payment)).matters[0]!.figures, {
     stripe: { charged: "8", refunded: "1.5", withdrawn: "3" },
-    kassa: { total: "10", refunded: "4.75", wallet: { paid: "2", refunded: "0.25" } },
+    kassa: {
+      total: "10",
+      refunded: "1.75",
+      wallet: { paid: "2", refunded: "0.25" },
+      outstanding: "2",
+      paid_otherwise: "1",
+    },
   });
   const stray = await authorize(order, { ...AUTOMATIC, currency: "jpy" });
   await refundInDashboard(stray, 100);

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { Kassa } from "kassa-client/exact";
 import { Reconciler } from "../src/job/reconciler.js";
 import { settingsFromEnv } from "../src/settings.js";
 import { advanceDispute, chargeBack, failRefund } from "./bank.js";
@@ -11,20 +12,24 @@ import {
   authorize,
   cardRefunds,
   hold,
+  markAsFailed,
+  recordPayment,
   refund,
   refundInDashboard,
   refundsAtStripe,
   ship,
   statusOf,
-  voidRefund,
 } from "./sales.js";
-import { kassa, stripe, variablesWith } from "./setup.js";
+import { KASSA_URL, kassa, startProxy, stripe, variablesWith } from "./setup.js";
 
 const MINUTE_MS = 60_000;
 /** Earlier tests have left orders and payments, which each job must leave alone. */
-function startJob(t: TestContext, metadata = { channel: randomUUID() }, variables = variablesWith()) {
+function startJob(t: TestContext, metadata = { channel: randomUUID() }, variables = variablesWith(), client = kassa) {
   const settings = { ...settingsFromEnv(variables), stripePollSeconds: undefined };
-  const job = new Reconciler({ kassa, stripe, orders: metadata, cluster: settings.cluster, log() {} }, settings);
+  const job = new Reconciler(
+    { kassa: client, stripe, orders: metadata, cluster: settings.cluster, log() {} },
+    settings,
+  );
   /** Lets time pass, reads all pages, and gives the kind and amount of each matter. */
   async function catchUp(minutes = 0) {
     const now = Date.now() + minutes * MINUTE_MS;
@@ -43,14 +48,16 @@ test("without any webhook, a payment is captured, its refund is paid, and the re
   await refund(order, "first", { amount: "3" });
   assert.deepEqual([await catchUp(), await cardRefunds(payment)], [[], [300]]);
   await failRefund((await refundsAtStripe(payment))[0]!);
-  assert.deepEqual([await catchUp(), await catchUp(10)], [[], ["refund_owed 3"]]);
+  assert.deepEqual([await catchUp(), await catchUp(10)], [[], ["shop_owes 3"]]);
+  await recordPayment(order, "-3", "other");
+  assert.deepEqual(await catchUp(), []);
 });
 
 test("a shipment closes a matter, and its void reopens that", async (t) => {
   const { metadata, catchUp } = startJob(t);
   const { order, payment } = await hold({ metadata });
   await catchUp();
-  await refundInDashboard(payment, 100);
+  await chargeBack(payment, 100);
   assert.deepEqual([await catchUp(10), await catchUp()], [["parcel_open 1"], ["parcel_open 1"]]);
   await ship(order);
   assert.deepEqual(await catchUp(), []);
@@ -64,11 +71,11 @@ test("a dismissed refund stays unpaid, and is listed again when its dispute is w
   await catchUp().then(() => ship(order));
   const dispute = await chargeBack(payment, 200);
   await refund(order, "first", { amount: "3" });
-  assert.deepEqual(await catchUp(), ["refund_unpaid 3"]);
+  assert.deepEqual(await catchUp(), ["shop_owes 1"]);
   assert.ok(job.agenda.dismiss(job.agenda.matters()[0]!.id));
   assert.deepEqual(await catchUp(10), []);
   await advanceDispute(dispute, "won", 200);
-  assert.deepEqual([await catchUp(10), await cardRefunds(payment)], [["refund_unpaid 3"], []]);
+  assert.deepEqual([await catchUp(10), await cardRefunds(payment)], [["shop_owes 3"], []]);
 });
 
 test("a paid order whose reference is not its payment is listed, unless it is another program's", async (t) => {
@@ -88,14 +95,12 @@ test("a refund that staff pay by hand as told is not sent once its payment is fo
   await kassa.captureOrderByRef(order.ref, { reference: payment });
   await refund(order, "first", { amount: "3" });
   await catchUp();
-  assert.match(
-    job.agenda.matters()[0]!.next_step,
-    /Before you pay a refund by hand, void it and record it again as settled/,
-  );
+  assert.match(job.agenda.matters()[0]!.next_step, /Before you pay a refund by hand, press "Refund failed" on it/);
   await stripe.paymentIntents.update(payment, { metadata: { kassa_order: order.ref } });
-  await voidRefund(order, "first");
-  await refund(order, "by hand", { amount: "3", settled: true });
-  assert.deepEqual([await catchUp(), await cardRefunds(payment)], [["refund_mismatch 3"], []]);
+  await markAsFailed(order, "first");
+  assert.deepEqual(await catchUp(), ["shop_owes 3"]);
+  await recordPayment(order, "-3", "other");
+  assert.deepEqual([await catchUp(), await cardRefunds(payment)], [[], []]);
 });
 
 test("a refund that gets no answer is listed as stuck, and is paid once Stripe answers", async (t) => {
@@ -133,7 +138,7 @@ test("the state file of the example shop is continued, and what its alerts said 
   // Stripe no longer lists the events.
   t.mock.method(stripe.events, "list", async () => ({ data: [] }));
   const reads = t.mock.method(kassa, "listEvents").mock;
-  assert.deepEqual(await startJob(t, first.metadata, variables).catchUp(), ["refund_owed 1"]);
+  assert.deepEqual(await startJob(t, first.metadata, variables).catchUp(), ["debt_unknown null"]);
   assert.deepEqual([reads.calls[0]!.arguments[0]!.cursor, await cardRefunds(waiting.payment)], [feedCursor, [300]]);
 });
 
@@ -172,7 +177,7 @@ test("what a job has missed under another account's key is read again under the 
   await startJob(t, metadata, { ...variables, STRIPE_SECRET_KEY: "sk_test_other" }).catchUp(10);
   mock.restore();
   await startJob(t, metadata, variables).catchUp(10);
-  assert.equal((await kassa.getOrderByRef(order.ref)).refunds.length, 1);
+  assert.equal((await kassa.getOrderByRef(order.ref)).payments.length, 1);
 });
 
 test("all orders are checked if a later page of the feed has skipped trimmed events", async (t) => {
@@ -184,4 +189,66 @@ test("all orders are checked if a later page of the feed has skipped trimmed eve
   const page = async () => pages.pop() ?? { data: [], cursor: "later", has_more: false, truncated: false };
   t.mock.method(kassa, "listEvents", () => ({ page }));
   assert.deepEqual([await catchUp(), await cardRefunds(payment)], [[], [300]]);
+});
+
+for (const [code, status] of [
+  ["upgrade_needed", 409],
+  ["no_such_path", 404],
+] as const) {
+  test(`while kassa answers ${code}, the job pays, blocks and lists, and it records once the level has risen`, async (t) => {
+    let isUpgraded = false;
+    const url = await startProxy(async ({ path, forward }) => {
+      if (isUpgraded || !/\/payments\/|\/fail$|outstanding=/.test(path)) return forward(KASSA_URL);
+      return Response.json({ type: `urn:kassa:problem:${code}`, code, status, detail: "" }, { status });
+    });
+    const { job, metadata, catchUp } = startJob(t, undefined, undefined, new Kassa({ url }));
+    const { order, payment } = await hold({ metadata });
+    await catchUp().then(() => ship(order));
+    await refund(order, "paid", { amount: "1" }).then(() => catchUp());
+    await refundInDashboard(payment, 200);
+    await refund(order, "blocked", { amount: "3" });
+    assert.deepEqual(await catchUp(10), ["refund_unpaid 3", "withdrawal_unrecorded 2"]);
+    for (const { next_step } of job.agenda.matters())
+      assert.match(next_step, /^Repay nothing by hand.*`kassa upgrade`/);
+    const reads = t.mock.method(stripe.paymentIntents, "retrieve").mock;
+    await catchUp();
+    assert.equal(reads.callCount(), 0, "waiting for the level uses up reads at Stripe");
+    isUpgraded = true;
+    assert.deepEqual([await catchUp(), await cardRefunds(payment)], [["shop_owes 1"], [100, 200]]);
+  });
+}
+
+test("a saved matter of a kind that is no longer listed stays until it is dismissed", async (t) => {
+  const first = startJob(t);
+  const { order, payment } = await hold({ metadata: first.metadata });
+  await first.catchUp().then(() => ship(order));
+  const variables = variablesWith();
+  const saved = (id: string, kind: string, more = {}) => ({
+    id,
+    kind,
+    amount: "3",
+    payment,
+    next_step: "Refund 3 EUR.",
+    since: id,
+    ...more,
+  });
+  const matters = [
+    saved("a", "refund_owed"),
+    saved("b", "tax_unknown"),
+    saved("c", "units_owed", { dismissed: true }),
+    saved("d", "refund_unpaid"),
+  ];
+  mkdirSync(variables.STATE_DIR);
+  writeFileSync(
+    `${variables.STATE_DIR}/reconciler.json`,
+    JSON.stringify({ unsettled: [], matters: { [payment]: matters } }),
+  );
+  const { job, catchUp } = startJob(t, first.metadata, variables);
+  assert.deepEqual(await catchUp(), ["refund_owed 3", "tax_unknown 3"]);
+  await refund(order, "again", { amount: "3" });
+  assert.deepEqual(await catchUp(), ["refund_owed 3", "tax_unknown 3"]);
+  assert.match(job.agenda.matters()[0]!.next_step, /Deduct what the order shows as refunded.*dismiss this matter/);
+  for (const id of ["a", "b"]) assert.ok(job.dismiss(id));
+  await job.agenda.settlePayment(payment);
+  assert.deepEqual(await catchUp(), []);
 });

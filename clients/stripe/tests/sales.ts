@@ -82,6 +82,21 @@ export const refund = ({ ref }: Order, id: string, body: NewRefund) =>
 
 export const voidRefund = ({ ref }: Order, id: string) => kassa.voidRefundByRef(ref, id, { reason: "test" });
 
+export const markAsFailed = ({ ref }: Order, id: string) => kassa.failRefundByRef(ref, id, { reason: "test" });
+
+export const recordPayment = (
+  { ref }: Order,
+  amount: string,
+  via: "provider" | "wallet" | "other",
+  reference?: string,
+) => kassa.recordPaymentByRef(ref, `staff-${randomUUID()}`, { amount, via, reference, reason: "test" });
+
+/** A refund of what the customer owes, or of a part of it. */
+export async function writeOff(order: Order, id: string, body?: NewRefund): Promise<Order> {
+  const { outstanding, version } = await kassa.getOrderByRef(order.ref);
+  return refund(order, id, { ...(body ?? { amount: outstanding }), if_version: version });
+}
+
 export const refundInDashboard = (payment_intent: string, amount: number) =>
   stripe.refunds.create({ payment_intent, amount });
 

@@ -5,13 +5,15 @@ import { createHash, randomUUID } from "node:crypto";
 import { describe, test } from "node:test";
 import type { Order } from "kassa-client/exact";
 import { Stripe } from "../src/index.js";
-import { advanceDispute, chargeBack, failRefund, forgetKeys, inquire } from "./bank.js";
+import { advanceDispute, chargeBack, failRefund, forgetKeys } from "./bank.js";
 import {
   authorize,
   balanceOf,
   cardRefunds,
   hold,
+  markAsFailed,
   placeHold,
+  recordPayment,
   refund,
   refundInDashboard,
   refundsAtStripe,
@@ -20,27 +22,20 @@ import {
   TERMS,
   topUp,
   voidRefund,
+  writeOff,
 } from "./sales.js";
-import { capture, cards, ONE_UNIT, recordsOf, settle, textOf } from "./settling.js";
+import { bookingsOf, capture, cards, ONE_UNIT, recordsOf, sell, sellAndShip, settle, textOf } from "./settling.js";
 import { eventually, kassa, standIn, stripe } from "./setup.js";
 
 const refusal = () =>
   Promise.reject(new Stripe.errors.StripeInvalidRequestError({ message: "The balance is too low." }));
 
-async function sell(changes?: Parameters<typeof hold>[0]) {
-  const sale = await hold(changes);
-  assert.deepEqual(await cards.settle(sale.payment), { outcome: "paid", matters: [] });
-  return sale;
-}
+/** As if a worker had paid a refund with this id. */
+const sendFor = (kassa_refund: string, payment_intent: string, amount: number) =>
+  stripe.refunds.create({ payment_intent, amount, metadata: { kassa_refund } });
 
 /** The hold has ended, so a charge cannot capture the order. */
 const endedHold = async () => kassa.releaseOrderByRef((await placeHold()).order.ref);
-
-async function sellAndShip() {
-  const sale = await sell();
-  await ship(sale.order);
-  return sale;
-}
 
 describe("a payment", () => {
   test("is captured once, and a second payment is cancelled", async () => {
@@ -127,24 +122,61 @@ describe("a payment", () => {
     assert.match(cards.matters().find((it) => it.payment === payment)!.problem, /Dispute \S+ has taken money back/);
   });
 
-  test("that was never charged lists a later refund, since staff may have collected the money", async () => {
+  test("that was never charged is owed, and so is a later return once staff have collected the money", async () => {
     const { order, payment } = await hold({ wallet_amount: "0" });
     await capture(order, payment).then(ship);
     await stripe.paymentIntents.cancel(payment);
-    assert.deepEqual(await settle(payment), ["card_not_charged 10"]);
+    assert.deepEqual(await settle(payment), ["customer_owes 10"]);
+    await recordPayment(order, "10", "other");
+    assert.deepEqual(await settle(payment), []);
     await refund(order, "return", { lines: [{ line: 0, quantity: 2 }] });
-    assert.match(await textOf(payment), /^No card gets refund "return"/);
+    assert.deepEqual(await settle(payment), ["shop_owes 10"]);
+    assert.doesNotMatch(await textOf(payment), /dashboard/);
+    await recordPayment(order, "-10", "other");
+    assert.deepEqual(await settle(payment), []);
+  });
+
+  test("that was never charged is booked less an earlier refund, which no card gets", async () => {
+    const { order, payment } = await hold({ wallet_amount: "0" });
+    await capture(order, payment).then(ship);
+    await refund(order, "return", { lines: ONE_UNIT.lines });
+    await stripe.paymentIntents.cancel(payment);
+    assert.deepEqual(
+      [await settle(payment), await bookingsOf(order)],
+      [["customer_owes 5", "card_not_charged 5"], ["-5"]],
+    );
+    assert.match(await textOf(payment), /^No card gets refund "return"/m);
+  });
+
+  test("that was never charged lists what the order has no room for", async () => {
+    const { order, payment } = await hold();
+    await capture(order, payment);
+    await refund(order, "credit", { amount: "5", to: "wallet" });
+    await stripe.paymentIntents.cancel(payment);
+    assert.deepEqual([await settle(payment), await bookingsOf(order)], [["card_not_charged 3"], ["-5"]]);
+  });
+
+  test("for an invoice is left alone, also if the invoice has the tag and replaces a hold", async () => {
+    const { sku, customer } = await placeHold();
+    const terms = { ...TERMS, payment: "invoice", hold_seconds: undefined, replaces: "1" } as const;
+    const invoice = await kassa.placeOrder(customer, "2", { ...terms, lines: [{ sku, quantity: 2 }] });
+    const payment = await authorize(invoice, { amount: 1000 });
+    assert.deepEqual(
+      [await cards.settle(payment), await statusOf(payment)],
+      [{ outcome: "ignored", matters: [] }, "requires_capture"],
+    );
   });
 
   test("is listed if staff capture only a part", async () => {
     const { order, payment } = await hold();
     await capture(order, payment);
     await stripe.paymentIntents.capture(payment, { amount_to_capture: 500 });
-    assert.deepEqual(await settle(payment), ["charge_mismatch 3"]);
+    assert.deepEqual(await settle(payment), ["customer_owes 3"]);
+    assert.match(await textOf(payment), /never charged 3 EUR. Do not ship units that are not paid for/);
   });
 
   test("whose capture the bank declines gives the units and the wallet's part back", async (t) => {
-    const { sku, customer, payment } = await hold();
+    const { sku, customer, order, payment } = await hold();
     t.mock.method(cards.stripe.paymentIntents, "capture", () =>
       Promise.reject(new Stripe.errors.StripeCardError({ type: "card_error" })),
     );
@@ -153,6 +185,8 @@ describe("a payment", () => {
       [await statusOf(payment), await balanceOf(customer), (await kassa.getItem(sku)).available],
       ["canceled", "5", 2],
     );
+    const { refunds, outstanding } = await kassa.getOrderByRef(order.ref);
+    assert.deepEqual([refunds[0]!.external_amount, refunds[0]!.offset_amount, outstanding], ["0", "8", "0"]);
   });
 
   test("that expires after a parcel has left is listed, until the shipment is voided", async () => {
@@ -160,7 +194,7 @@ describe("a payment", () => {
     await capture(order, payment);
     await kassa.shipOrderByRef(order.ref, "parcel", { lines: ONE_UNIT.lines });
     await stripe.paymentIntents.cancel(payment);
-    assert.deepEqual(await settle(payment), ["card_not_charged 3"]);
+    assert.deepEqual(await settle(payment), ["customer_owes 3"]);
     await kassa.voidShipmentByRef(order.ref, "parcel", { reason: "test" });
     assert.deepEqual([await settle(payment), (await kassa.getItem(sku)).available], [[], 2]);
   });
@@ -179,24 +213,23 @@ describe("a payment", () => {
 
   test("that expires after a parcel and a settled refund is left to staff, who cancel with an amount", async () => {
     const { order, payment, unitsAndBalance } = await expiredAfterSettledRefund(true);
-    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["card_not_charged 8"], [0, "3"]]);
+    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["card_not_charged 4"], [0, "3"]]);
     assert.match(await textOf(payment), /units are not cancelled.*Do not ship/);
     await refund(order, "rest", { unshipped: true, amount: "1" });
-    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["card_not_charged 7"], [1, "3"]]);
-    assert.match(await textOf(payment), /Collect the amount/);
+    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["customer_owes 3"], [1, "3"]]);
   });
 
   test("that expires after a parcel and a settled refund is cancelled once that refund is voided", async () => {
     const { order, payment, unitsAndBalance } = await expiredAfterSettledRefund(true);
     await settle(payment);
     await voidRefund(order, "by-hand");
-    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["card_not_charged 3"], [1, "3"]]);
+    assert.deepEqual([await settle(payment), await unitsAndBalance()], [["customer_owes 3"], [1, "3"]]);
   });
 
   test("that expires after a parcel and store credit is left to staff, who cancel or void", async () => {
     for (const [step, left] of [
-      [(order: Order) => refund(order, "rest", { unshipped: true, amount: "4" }), ["card_not_charged 4"]],
-      [(order: Order) => voidRefund(order, "credit"), ["card_not_charged 3"]],
+      [(order: Order) => refund(order, "rest", { unshipped: true, amount: "4" }), ["customer_owes 4"]],
+      [(order: Order) => voidRefund(order, "credit"), ["customer_owes 3"]],
     ] as const) {
       const { order, payment, sku } = await hold();
       await capture(order, payment);
@@ -284,19 +317,21 @@ describe("a refund in kassa", () => {
   });
 
   for (const isLater of [true, false]) {
-    test(`that Stripe refuses in a dispute stays listed and unpaid after a win ${isLater ? "weeks later" : "on the same day"}`, async () => {
+    test(`that Stripe refuses in a dispute is owed, and is not sent after a win ${isLater ? "weeks later" : "on the same day"}`, async () => {
       const { order, payment, customer } = await sellAndShip();
       const dispute = await chargeBack(payment, 200);
       await settle(payment);
       await refund(order, "scratch", { amount: "3" });
-      assert.deepEqual(await settle(payment), ["refund_unpaid 3"]);
-      assert.match(await textOf(payment), /will not be sent again. Stripe has refused it.*only if the dispute is won/);
+      assert.deepEqual([await settle(payment), await recordsOf(order)], [["shop_owes 1"], ["failed"]]);
+      assert.match(
+        await textOf(payment),
+        /has not reached the card. Stripe has refused it.*only if the dispute is won/,
+      );
       if (isLater) await refund(order, "credit", { amount: "2.99", to: "wallet" }).then(forgetKeys);
       await advanceDispute(dispute, "won", 200);
-      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["refund_unpaid 3"], []]);
-      await voidRefund(order, "scratch");
-      assert.deepEqual(await settle(payment), ["refund_owed 3"]);
-      await refund(order, "again", { amount: "3" });
+      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["shop_owes 3"], []]);
+      assert.match(await textOf(payment), RegExp(`refund 3 EUR of ${payment} in Stripe's dashboard`));
+      await refundInDashboard(payment, 300);
       assert.deepEqual(
         [await settle(payment), await cardRefunds(payment), await balanceOf(customer)],
         [[], [300], isLater ? "5.99" : "3"],
@@ -304,51 +339,93 @@ describe("a refund in kassa", () => {
     });
   }
 
-  test("is not listed as unpaid before Stripe has the block, and a blocked repayment takes the debt over", async (t) => {
+  test("is neither marked as failed nor listed before Stripe has the block", async (t) => {
     const { order, payment } = await sell();
     await refund(order, "first", { amount: "3" });
     t.mock.method(cards.stripe.refunds, "create", refusal);
     t.mock.method(cards.stripe.paymentIntents, "update", () => Promise.reject(new Error("crash")), { times: 1 });
     await assert.rejects(cards.settle(payment), /crash/);
     assert.deepEqual(
-      cards.matters().filter((matter) => matter.payment === payment),
-      [],
+      [cards.matters().filter((matter) => matter.payment === payment), await recordsOf(order)],
+      [[], ["0"]],
     );
     await cards.settle(payment);
-    await voidRefund(order, "first");
-    await refund(order, "second", { amount: "3" });
-    await cards.settle(payment);
-    await voidRefund(order, "second");
-    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["refund_owed 3"], []]);
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["shop_owes 3"], []]);
   });
 
-  test("that staff pay in the dashboard while it waits is not paid again, even if that refund fails", async () => {
-    for (const [amount, matters] of [
-      [3, ["refund_unpaid 3", "withdrawal_unrecorded 3"]],
-      [8, ["refund_unpaid 8", "withdrawal_unrecorded 8"]],
-    ] as const) {
+  test("that another worker sends while it is blocked is booked before anything is listed", async (t) => {
+    const { order, payment } = await sellAndShip();
+    await refund(order, "first", { amount: "3" });
+    t.mock.method(cards.stripe.refunds, "create", refusal);
+    t.mock.method(cards.kassa, "failRefundByRef", async (...request: Parameters<typeof kassa.failRefundByRef>) => {
+      await stripe.refunds.create({ payment_intent: payment, amount: 300, metadata: { kassa_refund: "first" } });
+      return kassa.failRefundByRef(...request);
+    });
+    assert.deepEqual((await cards.settle(payment)).matters, []);
+    assert.deepEqual(
+      [await recordsOf(order), await bookingsOf(order), await cardRefunds(payment)],
+      [["failed"], ["-3"], [300]],
+    );
+  });
+
+  test("that staff pay in the dashboard while it waits is not paid again, and is owed once if that refund fails", async () => {
+    for (const amount of [3, 8]) {
       const { order, payment } = await sellAndShip();
       await refund(order, "waiting", { amount: `${amount}` });
       const byHand = await refundInDashboard(payment, 100 * amount);
-      assert.deepEqual(await settle(payment), matters);
-      if (amount === 3) await failRefund(byHand).then(() => settle(payment));
-      await voidRefund(order, "waiting");
-      // Unless both refunds are from the same second, each is listed, with a step for debts that may overlap.
-      assert.deepEqual(
-        [[...new Set(await settle(payment))], await cardRefunds(payment)],
-        amount === 3 ? [["refund_owed 3"], []] : [[], [800]],
-      );
+      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [100 * amount]]);
+      await failRefund(byHand);
+      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[`shop_owes ${amount}`], []]);
     }
   });
 
-  test("is not paid after store credit of the same amount, or after a day", async (t) => {
-    const [credited, old] = await Promise.all([sell(), sell()]);
-    for (const { order } of [credited, old]) await refund(order, "waiting", { amount: "3" });
-    await refund(credited.order, "credit", { amount: "3", to: "wallet" });
-    assert.deepEqual([await settle(credited.payment), await cardRefunds(credited.payment)], [["refund_unpaid 3"], []]);
+  test("that staff pay in another way while it waits is not paid again, unless the amounts differ", async () => {
+    for (const [via, amount, matters, onCard] of [
+      ["other", "-3", [], []],
+      ["wallet", "-3", [], []],
+      ["provider", "-3", ["refund_mismatch 3"], []],
+      ["other", "-1", ["customer_owes 1"], [300]],
+    ] as const) {
+      const { order, payment } = await sellAndShip();
+      await refund(order, "waiting", { amount: "3" });
+      await recordPayment(order, amount, via);
+      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [matters, onCard], via);
+    }
+  });
+
+  test("is left to staff after store credit of the same amount, who void it or mark it as failed", async () => {
+    for (const [decide, matters] of [
+      [voidRefund, []],
+      [markAsFailed, ["shop_owes 3"]],
+    ] as const) {
+      const { order, payment } = await sell();
+      await refund(order, "waiting", { amount: "3" });
+      await refund(order, "credit", { amount: "3", to: "wallet" });
+      assert.deepEqual([await settle(payment), await recordsOf(order)], [["refund_unpaid 3"], ["0", "0"]]);
+      assert.match(
+        await textOf(payment),
+        /whether refund "credit" has.*\n- If so, void refund "waiting".*\n- If not, press "Refund failed"/,
+      );
+      await decide(order, "waiting");
+      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [matters, []]);
+    }
+  });
+
+  test("is paid although a write-off of the same amount follows", async () => {
+    const { order, payment } = await sellAndShip();
+    await refund(order, "waiting", { amount: "3" });
+    await recordPayment(order, "-4", "other");
+    await writeOff(order, "write-off", { amount: "3" });
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["customer_owes 1"], [300]]);
+  });
+
+  test("is not paid after a day, and is then owed", async (t) => {
+    const { order, payment } = await sell();
+    await refund(order, "waiting", { amount: "3" });
     const tomorrow = Date.now() + 25 * 3600_000;
     t.mock.method(Date, "now", () => tomorrow);
-    assert.deepEqual([await settle(old.payment), await cardRefunds(old.payment)], [["refund_unpaid 3"], []]);
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["shop_owes 3"], []]);
+    assert.match(await textOf(payment), /may have been paid in another way. Check that nobody has paid this money yet/);
   });
 
   test("is not paid by a process that was suspended while staff voided it", async (t) => {
@@ -364,32 +441,44 @@ describe("a refund in kassa", () => {
     assert.deepEqual([(await cards.settle(payment)).matters, await cardRefunds(payment)], [[], []]);
   });
 
-  test("that fails or is cancelled is voided, and listed until exactly its amount is refunded again", async () => {
+  test("that fails or is cancelled is owed, whatever else is refunded, until it is repaid", async () => {
     for (const status of ["failed", "canceled"]) {
       const { order, payment } = await sell();
       await refund(order, "first", { amount: "2" });
       await refund(order, "unrelated", { amount: "2" });
       await settle(payment);
       await failRefund((await refundsAtStripe(payment))[1]!, status);
-      assert.deepEqual([await settle(payment), await recordsOf(order)], [["refund_owed 2"], ["voided", "0"]]);
-      await refund(order, "other", { amount: "3" });
-      assert.deepEqual(await settle(payment), ["refund_owed 2"]);
-      await refund(order, "again", { amount: "2", to: "wallet" });
-      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [200, 300]]);
+      assert.deepEqual([await settle(payment), await recordsOf(order)], [["shop_owes 2"], ["failed", "0"]]);
+      assert.doesNotMatch(await textOf(payment), /written off/);
+      await refund(order, "other", { amount: "2" });
+      assert.deepEqual(await settle(payment), ["shop_owes 2"]);
+      await recordPayment(order, "-0.5", "wallet");
+      assert.deepEqual(await settle(payment), ["shop_owes 1.5"]);
+      await recordPayment(order, "-1.5", "other");
+      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [200, 200]]);
     }
   });
 
-  test("that is blocked is not repaid by another of the same amount from before its void", async () => {
+  test("that is blocked is owed beside another of the same amount, whether that is paid or not", async () => {
     for (const isSecondPaid of [false, true]) {
       const { order, payment } = await sellAndShip();
-      const dispute = await chargeBack(payment, 200);
+      const dispute = await chargeBack(payment, 50);
       await refund(order, "first", { amount: "1" }).then(() => settle(payment));
-      if (isSecondPaid) await advanceDispute(dispute, "won", 200);
+      if (isSecondPaid) await advanceDispute(dispute, "won", 50).then(() => settle(payment));
       await refund(order, "second", { amount: "1" }).then(() => settle(payment));
-      await voidRefund(order, "first");
-      if (!isSecondPaid) await voidRefund(order, "second");
-      assert.deepEqual(await settle(payment), Array(isSecondPaid ? 1 : 2).fill("refund_owed 1"));
+      if (!isSecondPaid) await advanceDispute(dispute, "won", 50);
+      assert.deepEqual(await settle(payment), [isSecondPaid ? "shop_owes 1" : "shop_owes 2"]);
     }
+  });
+
+  test("that has failed and that staff have made again is to be voided", async () => {
+    const { order, payment } = await sellAndShip();
+    await refund(order, "first", { amount: "2" }).then(() => settle(payment));
+    await failRefund((await refundsAtStripe(payment))[0]!);
+    await refund(order, "again", { amount: "2" }).then(() => settle(payment));
+    assert.match(await textOf(payment), /has repeated refund "first", only void the failed one/);
+    await voidRefund(order, "first");
+    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [200]]);
   });
 
   test("is listed while Stripe's balance is too low to pay it", async () => {
@@ -410,27 +499,28 @@ describe("a refund in kassa", () => {
     t.mock.method(cards.stripe.refunds, "create", refusal);
     await cards.settle(payment);
     t.mock.method(cards.kassa, "getOrderByRef", async () => backup);
-    assert.match(await textOf(payment), /A refund of 3 was not sent to the card, and the order has lost it/);
-    // Another worker has sent the refund while the block was written.
-    await stripe.refunds.create({ payment_intent: payment, amount: 300, metadata: { kassa_refund: "first" } });
-    assert.deepEqual(
-      (await cards.settle(payment)).matters.map(({ kind }) => kind),
-      ["refund_mismatch"],
-    );
+    const [matter, ...others] = (await cards.settle(payment)).matters;
+    assert.deepEqual([matter!.kind, matter!.amount, others], ["debt_unknown", null, []]);
+    assert.match(matter!.problem, /A refund of 3 was not sent to the card, and the order has lost it/);
   });
 
-  test("that fails with a wallet's part is left to staff, whose steps repay the card's part exactly", async () => {
+  test("that a restore has lost with its block is only booked if another worker has sent it", async () => {
+    const { payment } = await sellAndShip();
+    const mark = `kassa_blocked_${createHash("sha256").update("lost").digest("hex")}`.slice(0, 40);
+    await stripe.paymentIntents.update(payment, { metadata: { [mark]: "3: Stripe has refused it." } });
+    assert.deepEqual(await settle(payment), ["debt_unknown null"]);
+    await sendFor("lost", payment, 300);
+    assert.deepEqual(await settle(payment), ["customer_owes 3"]);
+  });
+
+  test("that fails with a wallet's part owes only the card's part, although the wallet is spent", async () => {
     const { customer, order, payment } = await sell();
     await refund(order, "all", { unshipped: true });
     await settle(payment);
     await topUp(customer, "-5");
     await failRefund((await refundsAtStripe(payment))[0]!);
-    assert.match(await textOf(payment), /part of 2 with "Adjust wallet".* void refund "\w+", and refund 10 /);
-    await topUp(customer, "2");
-    assert.deepEqual(await settle(payment), ["refund_unpaid 8"]);
-    await voidRefund(order, "all");
-    await refund(order, "again", { amount: "10", to: "wallet" });
-    await topUp(customer, "-2");
+    assert.deepEqual(await settle(payment), ["shop_owes 8"]);
+    await recordPayment(order, "-8", "wallet");
     assert.deepEqual([await settle(payment), await balanceOf(customer), await cardRefunds(payment)], [[], "8", []]);
   });
 
@@ -443,266 +533,68 @@ describe("a refund in kassa", () => {
     const dispute = await chargeBack(payment, 500);
     assert.deepEqual(await settle(payment), []);
     await advanceDispute(dispute, "won", 500);
-    assert.deepEqual(await settle(payment), ["refund_owed 5"]);
+    assert.deepEqual(await settle(payment), ["shop_owes 5"]);
     assert.doesNotMatch(await textOf(payment), /only if/);
   });
 
-  test("that a restore has lost is not paid again under a new id, and is voided if it fails after it was settled", async () => {
-    const { order, payment } = await sellAndShip();
-    const lost = await stripe.refunds.create({
-      payment_intent: payment,
-      amount: 300,
-      metadata: { kassa_refund: "lost" },
-    });
-    assert.deepEqual(await settle(payment), ["refund_mismatch 3"]);
-    await refund(order, "new id", { amount: "3" });
-    assert.deepEqual(await settle(payment), ["refund_unpaid 3", "refund_mismatch 3"]);
-    await voidRefund(order, "new id");
-    await refund(order, "again", { amount: "3", settled: true, reference: lost.id });
-    await refund(order, "later", { amount: "2" });
-    assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [300, 200]]);
-    await failRefund(lost);
-    assert.deepEqual([await settle(payment), await recordsOf(order)], [["refund_owed 3"], ["voided", "voided", "0"]]);
+  test("that a restore has lost is not paid again under a new id, whichever comes first, and is owed if it fails", async () => {
+    for (const isBookedFirst of [true, false]) {
+      const { order, payment } = await sellAndShip();
+      const lost = await sendFor("lost", payment, 300);
+      if (isBookedFirst) assert.deepEqual(await settle(payment), ["customer_owes 3"]);
+      await refund(order, "new id", { amount: "3" });
+      assert.deepEqual(await settle(payment), []);
+      await refund(order, "later", { amount: "2" });
+      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [300, 200]]);
+      await failRefund(lost);
+      assert.deepEqual(await settle(payment), ["shop_owes 3"]);
+    }
   });
 
-  test("that a restore has lost leaves its unit listed, until staff cancel that for 0", async () => {
+  test("that a restore has lost is to be checked if it has failed", async () => {
+    const { payment } = await sellAndShip();
+    await failRefund(await sendFor("lost", payment, 300));
+    assert.deepEqual(await settle(payment), ["debt_unknown null"]);
+  });
+
+  test("that a restore has lost leaves its unit listed, until staff cancel that at its full value", async () => {
     const { order, payment } = await sell();
-    const lost = await stripe.refunds.create({
-      payment_intent: payment,
-      amount: 500,
-      metadata: { kassa_refund: "lost" },
-    });
-    assert.match(await textOf(payment), /cancel or return those with an "amount" of their value less/);
-    await refund(order, "again", { amount: "5", settled: true, reference: lost.id });
-    assert.deepEqual(await settle(payment), ["parcel_open 5"]);
-    await refund(order, "unit", { ...ONE_UNIT, amount: "0" }).then(ship);
+    await sendFor("lost", payment, 500);
+    assert.deepEqual(await settle(payment), ["customer_owes 5", "parcel_open 5"]);
+    assert.equal((await textOf(payment)).match(/at their full value/g)?.length, 2);
+    await refund(order, "unit", ONE_UNIT).then(ship);
     assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [500]]);
   });
 
-  test("that has failed is not repaid by an older dashboard refund that staff record again", async () => {
-    const { order, payment } = await sellAndShip();
-    const { id: reference } = await refundInDashboard(payment, 200);
-    await settle(payment);
-    const { refunds } = await refund(order, "second", { amount: "2" });
-    await settle(payment);
-    await failRefund((await refundsAtStripe(payment))[0]!).then(() => settle(payment));
-    await voidRefund(order, refunds[0]!.id);
-    await refund(order, "with its tax", { amount: "2", settled: true, reference });
-    assert.deepEqual(await settle(payment), ["refund_owed 2"]);
+  test("that gets the id of a smaller one after a restore owes the rest", async () => {
+    for (const isBookedFirst of [true, false]) {
+      const { order, payment } = await sellAndShip();
+      await sendFor("first", payment, 300);
+      if (isBookedFirst) await settle(payment);
+      await refund(order, "first", { amount: "5" });
+      if (!isBookedFirst) {
+        assert.match(await textOf(payment), /has paid only 3 EUR .* Press "Refund failed" on refund "first"/);
+        await markAsFailed(order, "first");
+      }
+      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [["shop_owes 2"], [300]]);
+    }
   });
 
-  test("is listed if it is voided after its payment, paid twice, or settled without Stripe's id", async () => {
+  test("is owed by the customer if it is voided after its payment, or paid twice", async () => {
     const { order, payment } = await sellAndShip();
     await refund(order, "voided", { amount: "1" });
     await refund(order, "twice", { amount: "2" });
     await settle(payment);
     await voidRefund(order, "voided");
-    await stripe.refunds.create({ payment_intent: payment, amount: 200, metadata: { kassa_refund: "twice" } });
-    await refund(order, "nameless", { amount: "3", settled: true });
-    assert.deepEqual((await settle(payment)).sort(), ["refund_mismatch 1", "refund_mismatch 2", "refund_mismatch 3"]);
+    assert.deepEqual(await settle(payment), ["customer_owes 1"]);
+    await sendFor("twice", payment, 200);
+    assert.deepEqual([await settle(payment), await bookingsOf(order)], [["customer_owes 3"], ["-1", "-2"]]);
   });
-});
 
-describe("a withdrawal", () => {
-  test("in the dashboard is recorded once, is not paid again, and is voided and listed if it fails", async () => {
+  test("that staff mark as failed although it is paid is not owed", async () => {
     const { order, payment } = await sellAndShip();
-    const byHand = await refundInDashboard(payment, 250);
-    assert.deepEqual([await settle(payment), await recordsOf(order), await cardRefunds(payment)], [[], ["2.5"], [250]]);
-    await failRefund(byHand);
-    assert.deepEqual([await settle(payment), await recordsOf(order)], [["refund_owed 2.5"], ["voided"]]);
-    // This refund fails before it is recorded.
-    await failRefund(await refundInDashboard(payment, 100));
-    assert.deepEqual((await settle(payment)).sort(), ["refund_owed 1", "refund_owed 2.5"]);
-  });
-
-  test("in the dashboard that fails before it is recorded is not repaid by an older one", async () => {
-    const { payment } = await sellAndShip();
-    await refundInDashboard(payment, 200);
-    await failRefund(await refundInDashboard(payment, 200));
-    assert.deepEqual(await settle(payment), ["refund_owed 2"]);
-    assert.match(await textOf(payment), /less what the customer has got in another way/);
-  });
-
-  test("that covers only a part of the units returned for 0 lists the rest, also while voided or after it fails", async () => {
-    const { order, payment } = await sellAndShip();
-    const byHand = await refundInDashboard(payment, 100);
-    await settle(payment);
-    const { refunds } = await refund(order, "return", { lines: [{ line: 0, quantity: 2 }], amount: "0" });
-    assert.deepEqual(await settle(payment), ["units_owed 9"]);
-    await voidRefund(order, refunds[0]!.id);
-    assert.deepEqual(await settle(payment), ["units_owed 9", "withdrawal_unrecorded 1"]);
-    await failRefund(byHand);
-    assert.deepEqual(await settle(payment), ["refund_owed 1", "units_owed 9"]);
-    assert.equal((await textOf(payment)).match(/several debts, whose amounts may overlap/g)?.length, 2);
-    await refund(order, "rest", { amount: "9", to: "wallet" });
-    assert.deepEqual(await settle(payment), ["refund_owed 1"]);
-    assert.match(await textOf(payment), /may have several debts/, "the 9 may have been meant for either debt");
-  });
-
-  test("that is recorded again with only some of its lines still covers the others", async () => {
-    const fee = (sku: string, unit_price: string) => ({ sku, quantity: 1, unit_price, stock: false });
-    const { order, payment } = await sell({ lines: [fee("a", "3"), fee("b", "2"), fee("c", "5")], ship: false });
-    const byHand = await refundInDashboard(payment, 500);
-    await settle(payment);
-    const { refunds } = await refund(order, "b", { lines: [{ line: 1, quantity: 1 }], amount: "0" });
-    await voidRefund(order, refunds[0]!.id);
-    await refund(order, "a", { lines: [{ line: 0, quantity: 1 }], amount: "5", settled: true, reference: byHand.id });
-    assert.deepEqual(await settle(payment), []);
-    await failRefund(byHand);
-    assert.deepEqual(await settle(payment), ["refund_owed 5"]);
-  });
-
-  test("lists an order that is still to be packed, until its units are cancelled and the wallet has its part", async () => {
-    for (const withdraw of [chargeBack, refundInDashboard]) {
-      const { order, payment, customer } = await sell();
-      await withdraw(payment, 800);
-      assert.deepEqual(await settle(payment), ["parcel_open 8"]);
-      await refund(order, "cancel", { unshipped: true, amount: "0" });
-      assert.deepEqual(await settle(payment), ["units_owed 2"]);
-      await refund(order, "rest", { amount: "2" });
-      assert.deepEqual([await settle(payment), await balanceOf(customer)], [[], "5"]);
-    }
-  });
-
-  for (const when of ["before", "after"]) {
-    test(`that returns lists the units that were cancelled for 0 ${when} it was recorded`, async () => {
-      const { order, payment } = await sell({ wallet_amount: "0" });
-      const dispute = await chargeBack(payment, 1000);
-      if (when === "after") await settle(payment);
-      await refund(order, "cancel", { unshipped: true, amount: "0" });
-      assert.deepEqual(await settle(payment), []);
-      await advanceDispute(dispute, "lost", 400);
-      assert.deepEqual(await settle(payment), ["units_owed 4"]);
-      await advanceDispute(dispute, "won", 600);
-      assert.deepEqual(await settle(payment), ["units_owed 10"]);
-      await refund(order, "repaid", { amount: "10" });
-      assert.deepEqual([await settle(payment), await cardRefunds(payment)], [[], [1000]]);
-    });
-  }
-
-  test("that never happens lists the units that were cancelled for 0 during the inquiry", async () => {
-    const { order, payment } = await sell({ wallet_amount: "0" });
-    const inquiry = await inquire(payment, 1000);
-    await refund(order, "cancel", { unshipped: true, amount: "0" });
-    await advanceDispute(inquiry, "warning_closed");
-    assert.deepEqual(await settle(payment), ["units_owed 10"]);
-  });
-
-  test("follows a dispute's money, from an inquiry to a late win", async () => {
-    const { order, payment } = await sellAndShip();
-    const dispute = await inquire(payment, 800);
-    for (const [status, amount, expected] of [
-      ["warning_under_review", undefined, []],
-      ["needs_response", -800, ["8"]],
-      ["under_review", undefined, ["8"]],
-      ["lost", 300, ["voided", "5"]],
-      ["won", 500, ["voided", "voided"]],
-    ] as const) {
-      await advanceDispute(dispute, status, amount);
-      assert.deepEqual([await settle(payment), await recordsOf(order)], [[], expected], status);
-    }
-    assert.deepEqual(await cardRefunds(payment), []);
-  });
-
-  test("in another currency is not recorded again when a won dispute goes to appeal, but when the appeal takes the money", async () => {
-    const { order, payment } = await sellAndShip();
-    const dispute = await inquire(payment, 800);
-    for (const [status, amount, expected] of [
-      ["needs_response", -690, ["8"]],
-      ["won", 680, ["voided"]],
-      ["appeal_needs_response", undefined, ["voided"]],
-      ["appeal_under_review", undefined, ["voided"]],
-      ["lost", -700, ["voided", "8"]],
-    ] as const) {
-      await advanceDispute(dispute, status, amount, "gbp");
-      assert.deepEqual([await settle(payment), await recordsOf(order)], [[], expected], status);
-    }
-  });
-
-  test("in another currency that is partly won is listed, until staff record its amount", async () => {
-    const { order, payment } = await sellAndShip();
-    const reference = await inquire(payment, 800);
-    await advanceDispute(reference, "needs_response", -690, "gbp");
-    await settle(payment);
-    await advanceDispute(reference, "lost", 345, "gbp");
-    assert.deepEqual(await settle(payment), ["dispute_partly_won 4"]);
-    await voidRefund(order, (await kassa.getOrderByRef(order.ref)).refunds[0]!.id);
-    assert.deepEqual(await settle(payment), ["dispute_partly_won 4"]);
-    await refund(order, "exact", { settled: true, amount: "4.05", reference });
-    assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["voided", "4.05"]]);
-  });
-
-  test("in another currency is listed, and no guess is recorded, if it is partly won before its record or after a refund", async () => {
-    for (const [refunded, records] of [
-      [false, []],
-      [true, ["0", "5"]],
-    ] as const) {
-      const { order, payment } = await sellAndShip();
-      if (refunded) await refund(order, "first", { amount: "3" }).then(() => settle(payment));
-      const dispute = await inquire(payment, 800);
-      await advanceDispute(dispute, "needs_response", -690, "gbp");
-      if (refunded) await settle(payment);
-      await advanceDispute(dispute, "lost", 345, "gbp");
-      assert.deepEqual([await settle(payment), await recordsOf(order)], [["dispute_partly_won 4"], records]);
-    }
-  });
-
-  test("in another currency that staff have recorded is listed when a small part comes back", async () => {
-    const { order, payment } = await sellAndShip();
-    const reference = await inquire(payment, 800);
-    await advanceDispute(reference, "needs_response", -700, "gbp");
-    await refund(order, "by staff", { settled: true, amount: "8", reference });
-    await advanceDispute(reference, "lost", 35, "gbp");
-    assert.deepEqual(await settle(payment), ["dispute_partly_won 7.6"]);
-  });
-
-  test("of refunded money is recorded as far as it fits, and in full once that refund fails", async () => {
-    const { order, payment } = await sellAndShip();
-    await refund(order, "first", { amount: "5" });
-    await settle(payment);
-    await chargeBack(payment, 800);
-    assert.deepEqual([await settle(payment), await recordsOf(order)], [["withdrawal_unrecorded 5"], ["0", "3"]]);
-    await failRefund((await refundsAtStripe(payment))[0]!);
-    assert.deepEqual([await settle(payment), await recordsOf(order)], [[], ["voided", "3", "5"]]);
-  });
-
-  test("that staff record just before the package does counts once", async (t) => {
-    const { order, payment } = await sellAndShip();
-    const reference = await chargeBack(payment, 300);
-    t.mock.method(cards.kassa, "refundOrderByRef", async (...request: Parameters<typeof kassa.refundOrderByRef>) => {
-      await refund(order, "office", { settled: true, amount: "3", reference });
-      return kassa.refundOrderByRef(...request);
-    });
-    await cards.settle(payment);
-    assert.deepEqual(await recordsOf(order), ["3"]);
-  });
-
-  test("from an order with several rates of tax is listed, until staff name its lines", async () => {
-    const line = (sku: string, unit_price: string, tax: string) => ({
-      sku,
-      quantity: 1,
-      unit_price,
-      tax,
-      stock: false,
-    });
-    const oneRate = await sell({ tax_included: true, lines: [line("pen", "0.99", "0.16"), line("coat", "119", "19")] });
-    await refundInDashboard(oneRate.payment, 99);
-    assert.deepEqual(await settle(oneRate.payment), []);
-
-    const { order, payment } = await sell({
-      tax_included: true,
-      lines: [line("book", "100", "0"), line("coat", "119", "19")],
-    });
-    const { id: reference } = await refundInDashboard(payment, 10_000);
-    assert.deepEqual(await settle(payment), ["tax_unknown 100"]);
-    await voidRefund(order, (await kassa.getOrderByRef(order.ref)).refunds[0]!.id);
-    assert.deepEqual(await settle(payment), ["withdrawal_unrecorded 100"]);
-    const { refunds } = await refund(order, "book", {
-      settled: true,
-      amount: "100",
-      reference,
-      lines: [{ sku: "book", quantity: 1 }],
-    });
-    assert.deepEqual([await settle(payment), refunds.map(({ tax }) => tax)], [[], ["0", "0"]]);
+    await refund(order, "first", { amount: "3" }).then(() => settle(payment));
+    await markAsFailed(order, "first");
+    assert.deepEqual([await settle(payment), await bookingsOf(order)], [[], ["-3"]]);
   });
 });

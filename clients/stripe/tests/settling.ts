@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import type { Order } from "kassa-client/exact";
 import { KassaStripe, settingsFromEnv } from "../src/index.js";
+import { hold, ship } from "./sales.js";
 import { kassa, variablesWith } from "./setup.js";
 
 export const open = (variables: Record<string, string> = {}, log = (_line: string) => {}) =>
@@ -23,6 +24,24 @@ export async function settle(payment: string): Promise<string[]> {
 export const textOf = async (payment: string) =>
   (await cards.settle(payment)).matters.map(({ problem, next_step }) => `${problem} ${next_step}`).join("\n");
 
-/** Each refund's settled amount, or "voided". */
+export async function sell(changes?: Parameters<typeof hold>[0]) {
+  const sale = await hold(changes);
+  assert.deepEqual(await cards.settle(sale.payment), { outcome: "paid", matters: [] });
+  return sale;
+}
+
+export async function sellAndShip(changes?: Parameters<typeof hold>[0]) {
+  const sale = await sell(changes);
+  await ship(sale.order);
+  return sale;
+}
+
+/** The amounts of the order's payments. */
+export const bookingsOf = async ({ ref }: Order) =>
+  (await kassa.getOrderByRef(ref)).payments.map(({ amount }) => amount);
+
+/** Each refund's settled amount, or "voided", or "failed". */
 export const recordsOf = async ({ ref }: Order) =>
-  (await kassa.getOrderByRef(ref)).refunds.map(({ settled_amount, voided }) => (voided ? "voided" : settled_amount));
+  (await kassa.getOrderByRef(ref)).refunds.map(({ settled_amount, voided, failed }) =>
+    voided ? "voided" : failed ? "failed" : settled_amount,
+  );

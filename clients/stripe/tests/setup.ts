@@ -81,9 +81,9 @@ export async function startProgram(program: string, parameters: string[], env: R
   throw new Error(`exit code ${(await ended)[0]}: ${log}`);
 }
 
-export async function startWorker(changes: Record<string, string> = {}) {
+export async function startWorker(changes: Record<string, string> = {}, command = COMMAND) {
   const env = variablesWith(changes);
-  const running = await startProgram(process.execPath, [COMMAND, "worker"], env);
+  const running = await startProgram(process.execPath, [command, "worker"], env);
   const ask = (method: string, path: string, secret = env.KASSA_STRIPE_SECRET) =>
     fetch(running.url + path, { method, headers: { Authorization: `Bearer ${secret}` } });
   const matters = async () => ((await (await ask("GET", "/matters")).json()) as { data: ListedMatter[] }).data;

@@ -64,7 +64,7 @@ describe("webhooks", () => {
     assert.equal(await statusOf(payment), "succeeded");
     const { id } = await refundInDashboard(payment, 100);
     assert.equal(await deliver(thin("refund.created", "refunds", id)), 204);
-    assert.equal((await kassa.getOrderByRef(order.ref)).refunds[0]?.reference, id);
+    assert.equal((await kassa.getOrderByRef(order.ref)).payments[0]?.reference, id);
     assert.equal(await deliver({ object: "v2.core.event", type: "v2.core.event_destination.ping" }), 204);
     assert.equal(await deliver(thin("refund.created", "refunds", "re_unknown")), 204);
     assert.equal(await refused(), null);
@@ -131,11 +131,11 @@ describe("the page for staff", () => {
     assert.deepEqual([requests, fetches.callCount()], [0, 0]);
     assert.ok(page.includes("&lt;script&gt;alert(1)") && !page.includes("<script"));
     for (const part of [
-      "A refund has not reached the card",
+      "You owe the customer money",
       "Next step: ",
-      `Amount 3.00 EUR Order 1 Customer ${order.customer} Ref ${order.ref}`,
+      `Amount 2.00 EUR Order 1 Customer ${order.customer} Ref ${order.ref}`,
       "At Stripe Charged 8.00 EUR − Refunded 0.00 EUR − Withdrawn by disputes 1.00 EUR = Kept from the card 7.00 EUR",
-      "In kassa Total 10.00 EUR − Refunded 4.00 EUR − Paid from the wallet 2.00 EUR + Refunded to the wallet 0.00 EUR = The card&#39;s part 4.00 EUR",
+      "In kassa Total 10.00 EUR − Refunded 3.00 EUR − Paid from the wallet 2.00 EUR + Refunded to the wallet 0.00 EUR + Owed to the customer 2.00 EUR = The card&#39;s part 7.00 EUR",
     ]) {
       assert.ok(textOf(page).includes(part), `${part}\n${textOf(page)}`);
     }

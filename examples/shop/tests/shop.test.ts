@@ -28,23 +28,22 @@ test("a repeated attempt is the same payment", async () => {
   assert.equal(await authorize(order, "first", "pm_card_visa"), payment);
 });
 
-test("after a refund in the dashboard, the shop refunds only the last unit, and pays no more than is left", async () => {
+test("after a refund in the dashboard, a cancellation pays only the rest", async () => {
   const { customer, order, payment } = await hold(randomUUID());
   await cards.settle(payment);
   const headers = { Cookie: customer.replace("guest-", "guest="), Origin: "http://localhost" };
   const body = new URLSearchParams({ line: "0", kind: "cancel" });
   const cancel = (id: string) => app.request(`/orders/${order.id}/refunds/${id}`, { method: "POST", headers, body });
   await stripe.refunds.create({ payment_intent: payment, amount: 100 });
-  const refused = await cancel(randomUUID());
-  assert.equal(refused.status, 409);
-  assert.match(await refused.text(), /Please ask our staff/);
+  assert.equal((await cancel(randomUUID())).status, 303);
+  await cards.settle(payment);
+  assert.deepEqual(await cardRefunds(payment), [400, 100]);
   assert.match(await (await app.request("/matters")).text(), /parcel_open/);
 
-  await kassa.refundOrderByRef(order.ref, "office", { lines: [{ line: 0, quantity: 1 }], unshipped: true, amount: "5", reason: "test" });
   const last = randomUUID();
   assert.deepEqual([(await cancel(last)).status, (await cancel(last)).status], [303, 303]);
   await cards.settle(payment);
-  assert.deepEqual([(await cardRefunds(payment)).sort(), await shop.getBalance(customer)], [[100, 200, 500], "5"]);
+  assert.deepEqual([(await cardRefunds(payment)).sort(), await shop.getBalance(customer)], [[100, 300, 400], "5"]);
 });
 
 test("after store credit for a scratch, the shop leaves a cancellation to staff, and does not speak of the card", async () => {

@@ -1,7 +1,7 @@
 // The subjects that wait to be settled, and the matters that settling has left for a person.
 
 import type { Systems } from "../settle/books.js";
-import { type Finding, type Matter, matterAt, matterOfOrder } from "../settle/matters.js";
+import { type Finding, type Matter, matterAt, matterOfOrder, retiredAmong } from "../settle/matters.js";
 import { paymentOfOrder } from "../settle/orders.js";
 import type { Settlement } from "../settle/outcomes.js";
 import { settlePayment } from "../settle/payments.js";
@@ -28,6 +28,8 @@ export class Agenda {
   /** The subjects with an event that is newer than the start of their last try. */
   readonly #changed = new Set<Subject>();
   readonly #running = new Map<Subject, Promise<unknown>>();
+  /** The payments with a correction that needs cluster level 7. Each has a matter, so a restart tries it again. */
+  readonly #awaitingUpgrade = new Set<Subject>();
 
   constructor(systems: Systems, state: State) {
     this.#systems = systems;
@@ -64,6 +66,23 @@ export class Agenda {
   /** Adds all subjects that have matters. */
   addListed(): void {
     for (const subject of Object.keys(this.#state.matters)) this.add(subject, "old");
+  }
+
+  /** Asks only kassa whether the level has risen, since each try of a payment uses up reads at Stripe. */
+  async addUpgraded(signal?: AbortSignal): Promise<void> {
+    const subjects = [...this.#awaitingUpgrade];
+    if (subjects.length === 0) return;
+    try {
+      const query = { outstanding: "nonzero", limit: 1 } as const;
+      await this.#systems.kassa.findOrders(query, { signal, retryMs: 0 }).page({ maxRequests: 1 });
+    } catch {
+      // The reading of the feed reports any failure other than the level.
+      return;
+    }
+    for (const subject of subjects) {
+      this.#awaitingUpgrade.delete(subject);
+      this.add(subject);
+    }
   }
 
   /** Returns the subject's lane, which never becomes less urgent. */
@@ -109,7 +128,8 @@ export class Agenda {
       // The try is about to fail, so `stuck` stays.
       const warn = (matters: Matter[]) =>
         this.#list(id, [...matters, ...(this.#state.matters[id]?.filter(({ kind }) => kind === "stuck") ?? [])]);
-      const settlement = await settlePayment(this.#systems, id, warn);
+      const awaitUpgrade = () => this.#awaitingUpgrade.add(id);
+      const settlement = await settlePayment(this.#systems, id, { warn, awaitUpgrade });
       // A wrong key or setting hides a payment, and resolves none of its matters.
       this.#list(id, settlement.outcome === "ignored" ? this.#lastingMatters(id) : settlement.matters);
       return settlement;
@@ -173,8 +193,10 @@ export class Agenda {
   }
 
   /** A matter that is found again keeps its time and its dismissal. */
-  #list(subject: Subject, matters: Matter[]): void {
+  #list(subject: Subject, found: Matter[]): void {
     const before = this.#state.matters[subject] ?? [];
+    const retired = retiredAmong(before.filter(({ dismissed }) => !dismissed));
+    const matters = [...retired.filter(({ id }) => !found.some((matter) => matter.id === id)), ...found];
     this.#state.matters[subject] = matters.map((matter) => {
       const known = before.find(({ id }) => id === matter.id);
       const step = matter.next_step.replaceAll("\n", " ");

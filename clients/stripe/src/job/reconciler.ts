@@ -91,6 +91,7 @@ export class Reconciler {
     const feedHasMore = await this.#attempt("read kassa's feed", () => this.#sources.readFeed(signal));
     // A refund need not wait for the other sources.
     this.#startSettlers(signal);
+    await this.agenda.addUpgraded(signal);
     const stripeHasMore = await this.#listStripeEventsIfDue();
     const isSweeping = await this.#attempt("list kassa's orders", () => this.#sources.sweep(signal));
     this.#startSettlers(signal);

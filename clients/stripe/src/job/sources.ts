@@ -9,17 +9,17 @@ import type { Lane } from "./queue.js";
 import type { State } from "./state.js";
 import { DAY_MS, hasWaited } from "./time.js";
 
-/** A refund with a wallet's part is `order.credited`, and may have a card's part too. */
+/** A refund with a wallet's part or an offset is `order.credited`, and may have a card's part too. */
 const REFUND_EVENTS = ["kassa.order.refunded", "kassa.order.credited"] as const;
 /**
  * A correction is checked again, since Stripe may have changed while the correction was on its way.
  * A shipment's void may reopen an order whose card was never charged. A shipment or the end of a hold can only change a matter.
+ * Pods of 0.12.0 refuse the names `payment_recorded` and `refund_failed`, so those share a pattern with older types.
  */
 const MONEY_EVENTS = [
-  "kassa.order.paid",
-  ...REFUND_EVENTS,
-  "kassa.order.refund_settled",
-  "kassa.order.refund_voided",
+  "kassa.order.pa*",
+  "kassa.order.refund*",
+  "kassa.order.credited",
   "kassa.order.shipment_voided",
 ] as const;
 const MATTER_EVENTS = ["kassa.order.shipped", "kassa.order.released", "kassa.order.expired"] as const;
@@ -107,7 +107,7 @@ export class Sources {
     for (const { type, time, data } of events) {
       if (!data.order) continue;
       const lane = this.#laneOf(Date.parse(time), isAmong(REFUND_EVENTS, type));
-      if (isAmong(MONEY_EVENTS, type)) this.#agenda.add(subjectOfOrder(data.order.ref), lane);
+      if (!isAmong(MATTER_EVENTS, type)) this.#agenda.add(subjectOfOrder(data.order.ref), lane);
       for (const subject of listed.get(data.order.ref) ?? []) this.#agenda.add(subject, lane);
     }
   }

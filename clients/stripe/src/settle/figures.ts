@@ -10,26 +10,47 @@ import { disputesOf, withheldBy } from "./withdrawals.js";
 /**
  * Decimals, in the matter's currency. A side is null if its system has nothing in that currency, or could not be asked.
  * A paid order agrees with its payment if `charged - refunded - withdrawn` at Stripe equals
- * `total - refunded - (wallet.paid - wallet.refunded)` in kassa.
+ * `total - refunded - (wallet.paid - wallet.refunded) - outstanding - paid_otherwise` in kassa.
  */
 export interface Figures {
   /** `refunded` leaves out failed refunds. `withdrawn` is what disputes have taken and not given back, without fees. */
   stripe: { charged: string; refunded: string; withdrawn: string } | null;
-  /** `wallet` is the wallet's part of `total` and of `refunded`. It is absent if both parts are 0. */
-  kassa: { total: string; refunded: string; wallet?: { paid: string; refunded: string } } | null;
+  /** An optional field is absent if it is 0. */
+  kassa: {
+    total: string;
+    refunded: string;
+    /** The wallet's part of `total` and of `refunded`. */
+    wallet?: { paid: string; refunded: string };
+    outstanding?: string;
+    /** The sum of the order's payments that did not go through the provider. */
+    paid_otherwise?: string;
+  } | null;
 }
 
-export function figuresOfOrder({ total, refunded, wallet_amount, refunds, currency }: Order): Figures["kassa"] {
+export function figuresOfOrder(order: Order): Figures["kassa"] {
+  const { total, refunded, wallet_amount, refunds, currency, outstanding = "0", payments = [] } = order;
   const credits = refunds.map((record) => record.wallet_amount).filter((amount) => amount !== "0");
-  if (wallet_amount === "0" && credits.length === 0) return { total, refunded };
+  const others = payments.filter(({ via }) => via !== "provider").map(({ amount }) => amount);
+  const plain = { total, refunded, ...(outstanding !== "0" && { outstanding }) };
+  if (wallet_amount === "0" && credits.length === 0 && others.length === 0) return plain;
   // Only a named currency has a smallest coin to count in.
   if (currency === null) return null;
-  const credited = fromMinorUnits(sum(credits.map((amount) => toMinorUnits(amount, currency))), currency);
-  return { total, refunded, wallet: { paid: wallet_amount, refunded: credited } };
+  const sumOf = (amounts: string[]) => fromMinorUnits(sum(amounts.map((it) => toMinorUnits(it, currency))), currency);
+  return {
+    ...plain,
+    ...((wallet_amount !== "0" || credits.length > 0) && { wallet: { paid: wallet_amount, refunded: sumOf(credits) } }),
+    ...(sumOf(others) !== "0" && { paid_otherwise: sumOf(others) }),
+  };
 }
 
-export const figuresInBooks = (books: Books): Figures["stripe"] =>
-  figuresWith(books.payment, books.refunds, sum(disputesOf(books).map(({ amount, estimate }) => estimate ?? amount)));
+export function figuresInBooks(books: Books): Figures["stripe"] {
+  if (books.payment.currency.toUpperCase() !== books.order.currency) return null;
+  return figuresWith(
+    books.payment,
+    books.refunds,
+    sum(disputesOf(books).map(({ amount, estimate }) => estimate ?? amount)),
+  );
+}
 
 /** Without an order's records, a dispute that was taken in another currency counts in full. */
 export function figuresOfPayment(

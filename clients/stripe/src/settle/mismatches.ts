@@ -1,93 +1,101 @@
-// Finds where the order's refunds and Stripe's still differ after all corrections, as after a restore of kassa.
+// Finds where the order and Stripe still differ after all corrections.
 
-import type { Refund } from "kassa-client/exact";
-import { hasFailed, kassaIdOf } from "../stripe.js";
+import { hasFailed } from "../stripe.js";
 import { quote } from "../text.js";
 import { type Books, sum } from "./books.js";
-import { doublesOf, isLeftToStaff } from "./corrections.js";
-import { AS_SETTLED, REST_OF_VALUE } from "./goods.js";
-import { type Matter, matterIn } from "./matters.js";
+import { amountToBook, doublesOf, isLeftToStaff } from "./corrections.js";
+import { AWAIT_UPGRADE, type Matter, matterIn } from "./matters.js";
 import { dueToCard } from "./shortfall.js";
 import { type Withdrawal, withdrawalsOf } from "./withdrawals.js";
 
-/** `label` is the id of the record that the `refunds` were sent for. */
-type Mismatch = { label: string; refunds: string[]; paid: number; recorded: number };
-
-/** The refunds that were sent for a record which the order lacks, has voided, or has with another amount. */
-export function mismatchesOf(books: Books): Mismatch[] {
-  const labels = new Set(books.refunds.flatMap((refund) => kassaIdOf(refund) || []));
-  return [...labels].flatMap((label) => {
-    const sent = books.sentFor(label).filter((refund) => !hasFailed(refund));
-    const record = books.order.refunds.find(({ id }) => id === label);
-    const paid = sum(sent.map(({ amount }) => amount));
-    const recorded = (record ? dueToCard(books, record) : 0) + sum(sent.map(({ id }) => books.settledFor(id)));
-    return paid > 0 && paid !== recorded ? [{ label, refunds: sent.map(({ id }) => id).sort(), paid, recorded }] : [];
-  });
-}
+const underReference = (books: Books, id: string) =>
+  `with "Record payment", through the provider, under the reference ${quote(books.referenceFor(id))}`;
 
 export function* mismatchMatters(books: Books): Generator<Matter> {
-  for (const { label, refunds, paid, recorded } of mismatchesOf(books)) {
-    yield matterIn(books, Math.abs(paid - recorded), {
+  yield* underpaidRecords(books);
+  yield* unexplainedMoney(books);
+  yield* unrecordedWithdrawals(books);
+}
+
+/** After a restore, a record may get the id of a smaller one that was paid. */
+function* underpaidRecords(books: Books): Generator<Matter> {
+  for (const record of books.order.refunds) {
+    const sent = books.sentFor(record.id).filter((refund) => !hasFailed(refund));
+    const [paid, due] = [sum(sent.map(({ amount }) => amount)), dueToCard(books, record)];
+    if (paid === 0 || paid >= due) continue;
+    yield matterIn(books, due - paid, {
       kind: "refund_mismatch",
-      about: label,
-      problem: `Stripe has paid ${books.format(paid)} as ${refunds.join(" and ")} for refund ${quote(label)}, but the order records ${books.format(recorded)}.`,
-      nextStep:
-        "Until the order has all that the card got, no further refund of it is paid. " +
-        `Void any refund that misstates or repeats this money. Then record what the card got ${AS_SETTLED}, ` +
-        `under the reference ${refunds.join(" or ")}. ` +
-        `If it was for units, cancel or return those with ${REST_OF_VALUE}.`,
+      about: record.id,
+      problem: `Stripe has paid only ${books.format(paid)} for refund ${quote(record.id)}, and the order records ${books.format(due)}.`,
+      nextStep: `Press "Refund failed" on refund ${quote(record.id)}. What the card has got is then recorded by itself.`,
     });
   }
-  for (const { id, settled_amount } of books.order.refunds.filter((record) => books.isUnexplained(record))) {
-    yield matterIn(books, books.toStripe(settled_amount), {
+}
+
+function* unexplainedMoney(books: Books): Generator<Matter> {
+  const matterOf = (what: string, id: string, amount: string, undo: string) =>
+    matterIn(books, Math.abs(books.toStripe(amount)), {
       kind: "refund_mismatch",
       about: id,
-      problem: `The settled refund ${quote(id)} names no refund or dispute of this payment, so its money may be recorded twice.`,
-      nextStep: `If the money left through payment ${books.payment.id}, void refund ${quote(id)}. If it left in another way, dismiss this matter.`,
+      problem: `The ${what} ${quote(id)} names no refund or dispute of ${books.payment.id}, so its money may be recorded twice.`,
+      nextStep: `If the money has moved through ${books.payment.id}, ${undo}: what Stripe shows is recorded by itself. If it has moved in another way, dismiss this matter.`,
     });
+  for (const { id, settled_amount } of books.order.refunds.filter((record) => books.isUnexplained(record))) {
+    yield matterOf("settled refund", id, settled_amount, `void refund ${quote(id)}`);
   }
-  yield* unrecordedWithdrawals(books);
+  for (const { id, amount } of books.unexplainedBookings()) {
+    const opposite = books.format(-books.toStripe(amount));
+    yield matterOf(
+      "payment",
+      id,
+      amount,
+      `enter the opposite payment of ${opposite} through the provider, without a reference`,
+    );
+  }
 }
 
 function* unrecordedWithdrawals(books: Books): Generator<Matter> {
   for (const withdrawal of withdrawalsOf(books)) {
     const { id, amount, estimate } = withdrawal;
-    const missing = amount - books.settledFor(id);
+    const recorded = books.recordedFor(id);
     if (estimate !== undefined) {
+      const correction =
+        books.settledFor(id) > 0
+          ? "void the dispute's settled refunds, and enter what the order then lacks with \"Record payment\", through the provider, under the dispute's id as reference"
+          : `enter the difference ${underReference(books, id)}`;
       yield matterIn(books, estimate, {
         kind: "dispute_partly_won",
         about: id,
-        problem: `A part of dispute ${id} has come back, in another currency. About ${books.format(estimate)} stay withdrawn, and the order records ${books.format(amount - missing)}.`,
-        nextStep: `Look up the exact amount of ${id} at Stripe. Unless the order has that amount, void the dispute's settled refunds, and record the amount ${AS_SETTLED}, under the reference ${id}. If the order has it, dismiss this matter.`,
+        problem: `A part of dispute ${id} has come back, in another currency. About ${books.format(estimate)} stay withdrawn, and the order records ${books.format(recorded)}.`,
+        nextStep: `Look up the exact amount of ${id} at Stripe. Unless the order has that amount, ${correction}. If the order has it, dismiss this matter.`,
       });
-    } else if (missing > 0) {
-      yield matterIn(books, missing, {
+    } else if (amount !== recorded) {
+      const difference = Math.abs(amount - recorded);
+      yield matterIn(books, difference, {
         kind: "withdrawal_unrecorded",
         about: id,
-        problem: `${id} has taken ${books.format(missing)} more than the order records.`,
+        problem: `${id} has taken ${books.format(difference)} ${amount > recorded ? "more" : "less"} than the order records.`,
         nextStep: stepForUnrecorded(books, withdrawal),
       });
     }
   }
 }
 
-/** The unrecorded withdrawals that may have paid this record. */
-export function mayHavePaid(books: Books, record: Refund): string[] {
-  return withdrawalsOf(books)
-    .filter((it) => it.amount > books.settledFor(it.id) && doublesOf(books, it).includes(record))
-    .map(({ id }) => id);
-}
-
 function stepForUnrecorded(books: Books, withdrawal: Withdrawal): string {
-  const record = `the amount ${AS_SETTLED}, under the reference ${withdrawal.id}`;
-  if (isLeftToStaff(books, withdrawal.id)) return `Staff have voided its record. Record ${record}.`;
-  const doubles = doublesOf(books, withdrawal).map(({ id }) => quote(id));
-  if (doubles.length === 0) {
-    return "The order has no room for it. Void any of its refunds that is listed as refund_unpaid. If there is none, book the amount elsewhere, and dismiss this matter.";
+  const fitting = amountToBook(books, withdrawal);
+  const enter = `a payment of ${books.format(fitting)} ${underReference(books, withdrawal.id)}`;
+  const doubles = doublesOf(books, withdrawal).map(quote);
+  if (doubles.length > 0) {
+    return (
+      `The order may already count this money, as ${doubles.join(" or ")}. If so, end the refund_mismatch about that: ${withdrawal.id} is then recorded by itself. ` +
+      (fitting === 0
+        ? "If it is other money, book it elsewhere, and dismiss this matter."
+        : `If it is other money, enter ${enter}.`)
+    );
   }
-  return (
-    "Until this is put right, no further refund of the order is paid. " +
-    `The order may already count this money, as refund ${doubles.join(" or ")}. If so, void that refund and do not pay it again: ${withdrawal.id} is then recorded by itself. ` +
-    `If it is other money, record ${record}.`
-  );
+  if (fitting !== 0 && isLeftToStaff(books, withdrawal))
+    return `Staff have taken this money out of the order. Unless Stripe is about to return it, enter ${enter}.`;
+  // With room and a payment, the order is at its limit of payments.
+  if (fitting !== 0 && books.bookings.length === 0) return AWAIT_UPGRADE;
+  return "The order has no room for it. First end any refund_unpaid of the order. If there is none, book the amount elsewhere, and dismiss this matter.";
 }

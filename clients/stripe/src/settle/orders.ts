@@ -7,7 +7,6 @@ import { quote } from "../text.js";
 import { isOurs, type Systems } from "./books.js";
 import { ownerOf } from "./clusters.js";
 import { readFigures } from "./figures.js";
-import { AS_SETTLED } from "./goods.js";
 import { type Finding, type Matter, matterOfOrder } from "./matters.js";
 
 /** `ref` may be any text that somebody has put into a payment's metadata. */
@@ -37,7 +36,7 @@ export async function paymentOfOrder(systems: Systems, ref: string): Promise<{ p
       "Do not ship until you know that the order's money has come. " +
       "Pay nothing by hand unless this matter stays and Stripe has not paid that money. " +
       `Ask whoever runs the worker to check its settings${payment ? ` and the metadata of ${payment.id}` : ""}, and to restart it: the waiting refunds may then be paid. ` +
-      `Before you pay a refund by hand, void it and record it again ${AS_SETTLED}, so that it is never sent. ` +
+      'Before you pay a refund by hand, press "Refund failed" on it, so that it is never sent. Then enter what you pay with "Record payment". ' +
       "If such orders are not paid through Stripe, narrow KASSA_STRIPE_ORDERS.",
     circumstances: refunded,
   };

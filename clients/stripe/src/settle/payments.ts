@@ -10,40 +10,44 @@ import { messageOf, quote } from "../text.js";
 import { Books, isOurs, listDisputes, listRefunds, type Systems } from "./books.js";
 import { ownerOf } from "./clusters.js";
 import { correctOrder } from "./corrections.js";
-import { debtMatters } from "./debts.js";
-import { goodsMatters } from "./goods.js";
-import type { Matter } from "./matters.js";
+import { outstandingMatters, unknownDebts, unpaidMatters } from "./debts.js";
+import { parcelMatters } from "./goods.js";
+import { type Matter, matterIn } from "./matters.js";
 import { mismatchMatters } from "./mismatches.js";
 import { logOnce } from "./notices.js";
 import { findOrder } from "./orders.js";
 import { ignored, type Settlement } from "./outcomes.js";
-import { payRefunds } from "./refunds.js";
+import { payRefunds, refundPending, waitsForStaff } from "./refunds.js";
 import { shortfallMatters } from "./shortfall.js";
 import { strayPayment } from "./strays.js";
 import { awaitedCharge, undoSale } from "./uncharged.js";
 import { paymentWithoutName, paymentWithoutRef, paymentWithoutTag } from "./unlinked.js";
 
-/** Each round changes something. An order has at most 64 refunds, and each is recorded, voided or blocked once. */
-const ROUNDS_MAX = 200;
+/** Each round changes something. An order has about 64 bookings and 64 refunds at most, and a refund is blocked and fails once. */
+const ROUNDS_MAX = 300;
 
-/** Gets the matters that cannot wait for a try that succeeds. */
-type Warn = (matters: Matter[]) => void;
+/** What the job must hear of a try, beside its result. */
+export interface Listener {
+  /** Gets the matters that cannot wait for a try that succeeds, just before an error that leaves a paid order without its charge. */
+  warn(matters: Matter[]): void;
+  /** The payment must be settled again once the cluster has level 7. */
+  awaitUpgrade(): void;
+}
 
 /**
  * Does whatever is left to do until kassa and Stripe agree about a payment, and says what is left for a person.
  * Only the present state of both systems counts, so calls may come late, twice or at the same time. After an error, call again.
- * `warn` is called just before an error that leaves a paid order without its charge.
  */
-export async function settlePayment(systems: Systems, id: string, warn: Warn = () => {}): Promise<Settlement> {
+export async function settlePayment(systems: Systems, id: string, listener: Listener): Promise<Settlement> {
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    const settlement = await settleOnce(systems, id, warn);
+    const settlement = await settleOnce(systems, id, listener);
     if (settlement) return settlement;
   }
   throw new Error(`Payment ${id} keeps changing.`);
 }
 
 /** Returns undefined if both systems must be read again. */
-async function settleOnce(systems: Systems, id: string, warn: Warn): Promise<Settlement | undefined> {
+async function settleOnce(systems: Systems, id: string, listener: Listener): Promise<Settlement | undefined> {
   const { kassa, stripe } = systems;
   const readAtMs = Date.now();
   const found = await findPayment(stripe, id);
@@ -70,19 +74,29 @@ async function settleOnce(systems: Systems, id: string, warn: Warn): Promise<Set
   }
   const isAuthorized = found.status === "requires_capture";
   const { order, payment } = isAuthorized
-    ? await endAuthorization(systems, named, found, warn)
+    ? await endAuthorization(systems, named, found, listener)
     : { order: named, payment: found };
   // Another call may have captured the order after it was read here.
   if (isAuthorized && payment.status === "succeeded" && order.reference !== id) return undefined;
   if (order.reference !== id) return strayPayment(stripe, payment, order);
-  if (payment.status === "canceled") return { outcome: "canceled", matters: await undoSale(kassa, order, payment) };
-  if (payment.status !== "succeeded") return awaitCharge(stripe, order, payment, warn);
+  if (payment.status !== "succeeded") return settleUncharged(systems, new Books(order, payment), listener);
   if (payment.currency.toUpperCase() !== order.currency) return strayPayment(stripe, payment, order);
 
   const books = await Books.read(systems, order, payment);
-  if (!books || (await correctOrder(kassa, books)) || (await payRefunds(systems, books, readAtMs))) return undefined;
-  const matters = [debtMatters, shortfallMatters, mismatchMatters, goodsMatters].flatMap((find) => [...find(books)]);
-  return { outcome: "paid", matters };
+  if (!books || (await correctOrder(kassa, books, listener.awaitUpgrade))) return undefined;
+  return (await payRefunds(systems, books, readAtMs)) ? undefined : { outcome: "paid", matters: mattersOf(books) };
+}
+
+function mattersOf(books: Books): Matter[] {
+  const differences = [...unpaidMatters(books), ...mismatchMatters(books)];
+  return [
+    ...differences,
+    ...outstandingMatters(books, differences.length > 0),
+    ...unknownDebts(books),
+    ...books.refunds.filter(waitsForStaff).map((refund) => matterIn(books, refund.amount, refundPending(refund))),
+    ...shortfallMatters(books),
+    ...parcelMatters(books),
+  ];
 }
 
 /** Whether Stripe has exactly the money that a held order waits for. Even a failed refund or an inquiry leaves that to staff. */
@@ -100,7 +114,7 @@ async function endAuthorization(
   { kassa, stripe, log }: Systems,
   held: Order,
   payment: Stripe.PaymentIntent,
-  warn: Warn,
+  listener: Listener,
 ): Promise<{ order: Order; payment: Stripe.PaymentIntent }> {
   const [{ id, amount }, { ref, currency, external_amount }] = [payment, held];
   const fits = payment.currency.toUpperCase() === currency && amount === toStripeAmount(external_amount, currency);
@@ -110,30 +124,35 @@ async function endAuthorization(
   // The order may have been captured for this very payment, so staff decide.
   if (fits && order.state === "paid" && order.reference === null) return { order, payment };
   const ending = fits && order.reference === id ? captureCard(stripe, id) : cancel(stripe, id);
-  return { order, payment: await ending.catch(warnAndThrow(warn, order, payment)) };
+  return { order, payment: await ending.catch(warnAndThrow(listener, order, payment)) };
 }
 
-/** The order names a payment that has neither succeeded nor been cancelled. Stripe reports either end with an event. */
-async function awaitCharge(
-  stripe: Stripe,
-  order: Order,
-  payment: Stripe.PaymentIntent,
-  warn: Warn,
+/** The order names a payment that has not succeeded. Stripe reports its success or its cancellation with an event. */
+async function settleUncharged(
+  { kassa, stripe }: Systems,
+  books: Books,
+  listener: Listener,
 ): Promise<Settlement | undefined> {
+  const { order, payment } = books;
+  const { status, capture_method } = payment;
   // The payment was read before the order, and may have paid the order since.
-  const { status, capture_method } = await stripe.paymentIntents.retrieve(payment.id);
-  if (status !== payment.status) return undefined;
+  if (status !== "canceled" && (await stripe.paymentIntents.retrieve(payment.id)).status !== status) return undefined;
+  const hasFailed = status === "requires_payment_method";
   // A declined capture may leave the payment open for another card, so close such a payment.
-  if (status === "requires_payment_method" && capture_method === "manual") {
-    await cancel(stripe, payment.id).catch(warnAndThrow(warn, order, payment));
+  if (hasFailed && capture_method === "manual") {
+    await cancel(stripe, payment.id).catch(warnAndThrow(listener, order, payment));
     return undefined;
   }
-  const matters = awaitedCharge(order, payment);
+  // The shortfall is booked first, so that a cancellation leaves nothing for the card to get.
+  if ((hasFailed || status === "canceled") && (await correctOrder(kassa, books, listener.awaitUpgrade)))
+    return undefined;
+  if (status === "canceled") return { outcome: "canceled", matters: await undoSale(kassa, books) };
+  const matters = awaitedCharge(books);
   return { outcome: matters.length > 0 ? "needs_staff" : "open", matters };
 }
 
-const warnAndThrow = (warn: Warn, order: Order, payment: Stripe.PaymentIntent) => (error: unknown) => {
-  if (order.reference === payment.id) warn(awaitedCharge(order, payment, messageOf(error)));
+const warnAndThrow = (listener: Listener, order: Order, payment: Stripe.PaymentIntent) => (error: unknown) => {
+  if (order.reference === payment.id) listener.warn(awaitedCharge(new Books(order, payment), messageOf(error)));
   throw error;
 };
 

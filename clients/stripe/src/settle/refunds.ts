@@ -1,14 +1,16 @@
 // A refund is recorded in kassa first, by the shop or in the office, because kassa decides its amount. The card follows.
 //
 // A record is paid promptly or never. If Stripe refuses it, or the customer may have got the money in another way, the record
-// is *blocked*. Only a blocked record is listed as unpaid, so nothing that staff then do can meet a late payment.
+// is *blocked*. Only a blocked record is marked as failed or listed, so nothing that staff then do can meet a late payment.
 
 import type { Refund } from "kassa-client/exact";
+import type Stripe from "stripe";
 import { isRefusedByStripe } from "../stripe.js";
 import { quote } from "../text.js";
 import { block, blockOf, hashOf } from "./blocks.js";
-import type { Books, Systems } from "./books.js";
-import { mismatchesOf } from "./mismatches.js";
+import type { Booking, Books, Systems } from "./books.js";
+import { creditsAfter } from "./corrections.js";
+import type { Finding } from "./matters.js";
 import { dueToCard } from "./shortfall.js";
 import { withdrawalsOf } from "./withdrawals.js";
 
@@ -37,24 +39,17 @@ export async function payRefunds(systems: Systems, books: Books, readAtMs: numbe
 
 /** Why the customer may already have this money. */
 function doubtAbout(books: Books, record: Refund): string | undefined {
-  const records = books.order.refunds;
-  const position = records.indexOf(record);
-  // Whoever made the record saw the withdrawals that the order had by then, and no others.
-  const unseen = withdrawalsOf(books).find(
-    ({ id, amount }) => books.settledFor(id, records.slice(0, position)) < amount,
-  );
-  if (unseen) return `${unseen.id} took money back at Stripe while this refund waited, and may be the same money.`;
-  if (mismatchesOf(books).some(({ paid, recorded }) => paid > recorded)) {
-    return "The card has got a refund that the order lacks, which may be the same money.";
-  }
-  const isPaidInstead = ({ lines, amount, external_amount, voided }: Refund) =>
-    !voided &&
-    lines.length === 0 &&
-    external_amount === "0" &&
-    [record.amount, record.external_amount].includes(amount);
-  if (records.slice(position + 1).some(isPaidInstead)) {
+  const position = books.order.refunds.indexOf(record);
+  // Whoever made the record saw the withdrawals that the order had by then, and kassa has offset no others.
+  const unseen = withdrawalsOf(books).find(({ id, amount }) => amount > 0 && books.recordedFor(id, position) < amount);
+  if (unseen) return `${unseen.id} took money back at Stripe that the order did not show, and may be the same money.`;
+  if (creditsAfter(books, record).length > 0) {
     return "The same amount was given as store credit, or recorded as settled, while this refund waited.";
   }
+  const isPaidInstead = ({ amount, refunds_before }: Booking) =>
+    refunds_before > position && [`-${record.amount}`, `-${record.external_amount}`].includes(amount);
+  const byStaff = [...books.bookings.filter(({ via }) => via !== "provider"), ...books.unexplainedBookings()];
+  if (byStaff.some(isPaidInstead)) return "The same amount was recorded as paid while this refund waited.";
   if (Date.now() - Date.parse(record.time) > WAIT_MAX_MS) {
     return "The refund has waited for more than a day, and may have been paid in another way.";
   }
@@ -76,3 +71,14 @@ async function refundCard({ stripe, log }: Systems, books: Books, record: Refund
     return `Stripe has refused it: ${quote(error.message)}.`;
   }
 }
+
+/** Other pending refunds end by themselves. */
+export const waitsForStaff = ({ status, pending_reason }: Stripe.Refund): boolean =>
+  status === "requires_action" || (status === "pending" && pending_reason === "insufficient_funds");
+
+export const refundPending = ({ id, status }: Stripe.Refund): Finding => ({
+  kind: "refund_pending",
+  about: id,
+  problem: `${id} waits at Stripe, ${status === "pending" ? "whose balance is too low" : "which needs details from the customer"}.`,
+  nextStep: `Repay nothing by hand, because Stripe may still pay this refund. ${status === "pending" ? "In Stripe's dashboard, top up the balance" : "Stripe has emailed the customer, and waits for their answer. If that takes long, remind the customer"}.`,
+});

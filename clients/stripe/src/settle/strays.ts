@@ -6,10 +6,10 @@ import { fromStripeAmount, isSupported, toStripeAmount } from "../currencies.js"
 import { hasFailed, isPaymentId } from "../stripe.js";
 import { quote } from "../text.js";
 import { listDisputes, listRefunds, sum } from "./books.js";
-import { refundPending, waitsForStaff } from "./debts.js";
 import { figuresOfOrder, figuresOfPayment } from "./figures.js";
 import { matterAt } from "./matters.js";
 import type { Settlement } from "./outcomes.js";
+import { refundPending, waitsForStaff } from "./refunds.js";
 import { withheldBy } from "./withdrawals.js";
 
 /** Why the package may not settle a payment, as the end of a sentence, and what staff do about that. */

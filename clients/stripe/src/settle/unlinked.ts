@@ -48,7 +48,7 @@ export async function paymentWithoutTag(
   payment: Stripe.PaymentIntent,
   order: Order,
 ): Promise<Settlement> {
-  if (!LISTED_STATUSES.includes(payment.status)) return ignored();
+  if (!LISTED_STATUSES.includes(payment.status) || order.payment === "invoice") return ignored();
   // Another value under the tag's key marks another worker's order. The cluster's name marks a payment that some worker should settle.
   const hasNoTag = Object.keys(systems.orders).every((key) => !Object.hasOwn(order.metadata, key));
   const isForgotten = hasNoTag && payment.metadata.kassa_cluster === systems.cluster;

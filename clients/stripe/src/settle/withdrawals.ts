@@ -1,6 +1,6 @@
-// A withdrawal is money that has left at Stripe without kassa: a dispute, or a refund made in the dashboard.
+// A withdrawal is money that has left at Stripe without a record that pays it: a dispute, a refund made in the dashboard,
+// or a refund that was sent for a record which has since failed, been voided or been lost.
 
-import type { Refund } from "kassa-client/exact";
 import type Stripe from "stripe";
 import { hasFailed, kassaIdOf } from "../stripe.js";
 import { type Books, isAutomatic, sum } from "./books.js";
@@ -12,25 +12,37 @@ export interface Withdrawal {
   id: string;
   /** What the withdrawal costs the shop at present, without fees. */
   amount: number;
-  /** How much a dispute has taken and given back, or an inquiry has given up. */
-  returned: number;
   reason: string;
   /** Set if only staff can tell the amount. Until they do, `amount` is the whole dispute, and the order is not corrected. */
   estimate?: number;
 }
 
+/** Has each refund and dispute of the payment, also those that cost nothing. */
 export function withdrawalsOf(books: Books): Withdrawal[] {
-  // After a restore, staff may have recorded one of our own refunds as settled. Its failure counts like that of a dashboard refund.
-  const isWithdrawal = (refund: Stripe.Refund) =>
-    !kassaIdOf(refund) || (hasFailed(refund) && books.settledFor(refund.id) > 0);
-  return [...books.refunds.filter(isWithdrawal).map(ofRefund), ...disputesOf(books)];
+  return [...books.refunds.map((refund) => ofRefund(books, refund)), ...disputesOf(books)];
 }
 
 export const disputesOf = (books: Books): Withdrawal[] => books.disputes.map((dispute) => ofDispute(books, dispute));
 
 /** A pending refund counts too, or staff could refund the same money again. */
-function ofRefund(refund: Stripe.Refund): Withdrawal {
-  return { id: refund.id, amount: hasFailed(refund) ? 0 : refund.amount, returned: 0, reason: "refunded at Stripe" };
+function ofRefund(books: Books, refund: Stripe.Refund): Withdrawal {
+  const amount = hasFailed(refund) ? 0 : refund.amount - countedByRecord(books, refund);
+  return { id: refund.id, amount, reason: "refunded at Stripe" };
+}
+
+/** How much of a refund its own record counts. If a record was sent twice, it stands for the refund that is not recorded otherwise. */
+function countedByRecord(books: Books, refund: Stripe.Refund): number {
+  const record = books.order.refunds.find(({ id }) => id === kassaIdOf(refund));
+  if (!record) return 0;
+  const sent = books
+    .sentFor(record.id)
+    .filter((it) => !hasFailed(it))
+    .toSorted(
+      (a, b) => books.recordedFor(a.id) - books.recordedFor(b.id) || a.created - b.created || (a.id < b.id ? -1 : 1),
+    );
+  const left =
+    books.toStripe(record.external_amount) - sum(sent.slice(0, sent.indexOf(refund)).map(({ amount }) => amount));
+  return Math.min(Math.max(left, 0), refund.amount);
 }
 
 /** The status alone does not say where the money is, so the balance transactions decide. An inquiry has none. */
@@ -39,9 +51,7 @@ function ofDispute(books: Books, dispute: Stripe.Dispute): Withdrawal {
   const isConverted = transactions.some((it) => it.amount < 0 && it.currency !== currency);
   const { cost, estimate } = isConverted ? convertedCostOf(books, dispute) : { cost: withheldBy(dispute) };
   const amount = books.toStripe(books.toKassa(Math.max(cost, 0)));
-  const hasLetGo = dispute.status === "warning_closed" || transactions.some((it) => it.amount > 0);
-  const returned = hasLetGo ? Math.max(dispute.amount - amount, 0) : 0;
-  return { id, amount, returned, estimate, reason: `disputed: ${dispute.reason}` };
+  return { id, amount, estimate, reason: `disputed: ${dispute.reason}` };
 }
 
 /** In the account's currency. */
@@ -59,9 +69,10 @@ function convertedCostOf(books: Books, dispute: Stripe.Dispute): { cost: number;
   const isAllBack = status === "won" || (status !== "lost" && share <= RATE_DRIFT_MAX);
   if (!isLastTaken && isAllBack) return { cost: 0 };
 
-  const [recorded, estimate] = [books.settledFor(id), Math.max(Math.round(share * amount), 0)];
+  const [recorded, estimate] = [books.recordedFor(id), Math.max(Math.round(share * amount), 0)];
   const movedAtMs = 1000 * Math.max(...transactions.map(({ created }) => created));
-  const isAnswer = (record: Refund) => !record.voided && !isAutomatic(record) && Date.parse(record.time) >= movedAtMs;
+  const entered = [...books.settledRecordsOf(id).filter(({ voided }) => !voided), ...books.bookingsOf(id)];
+  const isAnswered = entered.some((it) => !isAutomatic(it, id) && Date.parse(it.time) >= movedAtMs);
   const isPlausible = recorded < amount && Math.abs(recorded - estimate) <= RATE_DRIFT_MAX * amount;
-  return isPlausible && books.recordsOf(id).some(isAnswer) ? { cost: recorded } : { cost: amount, estimate };
+  return isPlausible && isAnswered ? { cost: recorded } : { cost: amount, estimate };
 }

@@ -9,6 +9,9 @@ import { escapeInvisible } from "../text.js";
 const MATTERS_PER_PAGE = 50;
 
 const TITLES: Record<MatterKind, string> = {
+  shop_owes: "You owe the customer money",
+  customer_owes: "The order shows that the customer owes money",
+  debt_unknown: "Check whether the customer is owed money",
   refund_unpaid: "A refund has not reached the card",
   refund_owed: "The customer may still be owed a refund",
   refund_pending: "A refund waits at Stripe",
@@ -130,6 +133,10 @@ function stepOf(step: string): Html[] {
 /** A row of a sum: its label, its sign and its amount. */
 type Term = [label: string, sign: 1 | -1, amount: string];
 
+/** The term that subtracts an amount which may be negative. */
+const signed = (amount: string, positive: string, negative: string): Term =>
+  amount.startsWith("-") ? [negative, 1, amount.slice(1)] : [positive, -1, amount];
+
 function figuresOf({ figures, currency, has_paid_order }: ListedMatter): Html {
   if (!figures)
     return html`<p>The worker has no figures for this matter. Look them up in the office and at Stripe.</p>`;
@@ -149,6 +156,9 @@ function figuresOf({ figures, currency, has_paid_order }: ListedMatter): Html {
       ["Refunded to the wallet", 1, kassa.wallet.refunded],
     );
   }
+  if (kassa?.outstanding) inKassa?.push(signed(kassa.outstanding, "Owed by the customer", "Owed to the customer"));
+  if (kassa?.paid_otherwise)
+    inKassa?.push(signed(kassa.paid_otherwise, "Received in other ways", "Paid out in other ways"));
   // The order's sum would look like this payment's counterpart.
   const verdict = has_paid_order ? undefined : has_paid_order === false ? HAS_NOT_PAID : MAY_HAVE_PAID;
   return html`<div class="figures">${tableOf("At Stripe", atStripe, "Kept from the card", currency)}

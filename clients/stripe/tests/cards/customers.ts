@@ -10,18 +10,52 @@ import { eventually, kassa } from "../setup.js";
 import { askToSettle, failingCaptures } from "./faults.js";
 import { CLUSTER } from "./plan.js";
 
+/** Not the package's own conversion, so that a mistake there shows. */
+export const cents = (amount = "0") => Math.round(Number(amount) * 100);
+export const euros = (amount: number) => (amount / 100).toFixed(2);
+export const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0);
+
+/** Each order has two rates of tax. All money without lines is for its mugs. */
+export const MUG_RATE = "19";
+const WRAPPING = { sku: "wrapping", quantity: 1, unit_price: "2.14", tax_rate: "7", stock: false };
+export const forMugs = (amount: number) => ({ taxes: [{ rate: MUG_RATE, amount: euros(amount) }] });
+
+/** Also holds what has really happened, which staff know, and by which the books are judged in the end. Numbers are cents. */
 export class Customer {
   readonly id = randomUUID();
+  /** What the customer should get back, or keep, of the price of the mugs. */
+  credit = 0;
+  /** The customer should get everything back. */
+  hasCancelled = false;
+  /** A refund in the dashboard was for a mug, which staff have yet to take back. */
+  hasMugRefunded = false;
+  /** What staff have sent to the customer's bank. */
+  transferred = 0;
 
   constructor(
     readonly sku: string,
+    readonly price: number,
     readonly gift: "0" | "5",
     readonly capture: "manual" | "automatic",
   ) {}
 
   order(quantity: number, changes: { replaces?: string; hold_seconds?: number } = {}): Promise<Order> {
-    const lines = [{ sku: this.sku, quantity }];
-    return kassa.placeOrder(this.id, randomUUID(), { ...TERMS, lines, wallet_amount: this.gift, ...changes });
+    const lines = [{ sku: this.sku, quantity, tax_rate: MUG_RATE }, WRAPPING];
+    return kassa.placeOrder(this.id, randomUUID(), {
+      ...TERMS,
+      lines,
+      tax_included: true,
+      wallet_amount: this.gift,
+      ...changes,
+    });
+  }
+
+  async paidOrder(): Promise<Order> {
+    return (await kassa.listOrders(this.id).toArray()).find(({ state }) => state === "paid")!;
+  }
+
+  creditFor({ total }: Order): number {
+    return this.hasCancelled ? cents(total) : this.credit;
   }
 
   /** Returns the id of the payment. */
@@ -103,6 +137,7 @@ const captureFails = (failure: "expired" | "declined"): Behaviour => ({
   charges: 0,
   act(order, customer) {
     failingCaptures.set(order.ref, failure);
+    customer.hasCancelled = true;
     return customer.pay(order);
   },
 });
@@ -122,14 +157,32 @@ export const BEHAVIOURS = {
   automatic: [...OF_ALL, debitEnds("succeeded"), debitEnds("failed")],
 };
 
-const ONE_UNIT = [{ line: 0, quantity: 1, restock: true }];
+/** Cancels a mug, or takes it back if it has left. */
+export const takeMugBack = (order: Order, id: string, amount?: string) =>
+  refund(order, id, {
+    lines: [{ line: 0, quantity: 1, restock: true }],
+    unshipped: order.fulfilment === "open",
+    amount,
+  });
 
 /** What can happen to a paid order. The workers hear of it only through the feed. */
-export const AFTER_SALE: ((order: Order) => Promise<unknown>)[] = [
-  (order) => refund(order, "all", { unshipped: true }),
+export const AFTER_SALE: ((order: Order, customer: Customer) => Promise<unknown>)[] = [
+  function cancels(order, customer) {
+    customer.hasCancelled = true;
+    return refund(order, "all", { unshipped: true });
+  },
   ship,
-  (order) => ship(order).then(() => refund(order, "return", { lines: ONE_UNIT })),
-  (order) =>
-    refund(order, "one", { lines: ONE_UNIT, unshipped: true }).then(() => refund(order, "late", { amount: "1.13" })),
-  (order) => refund(order, "goodwill", { amount: "2.01", to: "wallet" }),
+  async function returnsMug(order, customer) {
+    customer.credit += customer.price;
+    await takeMugBack(await ship(order), "return");
+  },
+  async function cancelsMugAndComplains(order, customer) {
+    customer.credit += customer.price + 113;
+    await takeMugBack(order, "one");
+    await refund(order, "late", forMugs(113));
+  },
+  function getsStoreCredit(order, customer) {
+    customer.credit += 201;
+    return refund(order, "goodwill", { ...forMugs(201), to: "wallet" });
+  },
 ];

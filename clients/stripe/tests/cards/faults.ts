@@ -5,11 +5,11 @@ import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { forgetKeys } from "../bank.js";
 import { eventually, type Intercepted, standIn, startProxy, startWorker, stripe, variablesWith } from "../setup.js";
-import { CLUSTER } from "./plan.js";
+import { CLUSTER, OLD_WORKER } from "./plan.js";
 
-/** How often each fault has happened. */
+/** How often each fault has happened, and how often staff have taken each step. */
 export const counts: Record<string, number> = {};
-function count(what: string): number {
+export function count(what: string): number {
   counts[what] = (counts[what] ?? 0) + 1;
   return counts[what];
 }
@@ -44,6 +44,7 @@ function isDisputeKillDue(): boolean {
 class Victim {
   running!: Awaited<ReturnType<typeof startWorker>>;
   isDead = false;
+  command = OLD_WORKER;
   readonly #requests = new Set<Promise<unknown>>();
   #variables = variablesWith({ RECONCILE_SECONDS: "1", STRIPE_POLL_SECONDS: "3", KASSA_STRIPE_CLUSTER: CLUSTER });
 
@@ -62,7 +63,7 @@ class Victim {
 
   async start(): Promise<void> {
     this.isDead = false;
-    this.running = await startWorker(this.#variables);
+    this.running = await startWorker(this.#variables, this.command);
   }
 
   async kill(): Promise<void> {
@@ -130,6 +131,20 @@ async function outage(): Promise<void> {
   await Promise.all(workers.map((victim) => victim.kill()));
   await forgetKeys();
   await Promise.all(workers.map((victim) => victim.start()));
+}
+
+/** Stops each worker of 0.12.0 cleanly, and starts today's on its state. */
+export async function replaceWorkers(): Promise<void> {
+  while (restarting) await restarting;
+  restarting = (async () => {
+    for (const victim of workers) {
+      assert.equal(await victim.running.kill("SIGTERM"), 0);
+      victim.command = undefined;
+      await victim.start();
+    }
+  })();
+  await restarting;
+  restarting = undefined;
 }
 
 await Promise.all(["worker 1", "worker 2"].map((name) => new Victim(name).join()));

@@ -1,34 +1,42 @@
-// Many card payments among faults. In the end kassa and Stripe must agree about every order, or both workers must list it.
+// Many card payments among faults. Whenever the workers are idle, kassa and Stripe must agree about every order, or both workers must
+// list it. Staff then empty the list, after which each customer must have paid exactly once, with the right tax.
 // tests/cards.sh in the project's root starts a cluster, and runs this file with the arguments in plan.ts.
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import type { Order } from "kassa-client/exact";
-import type Stripe from "stripe";
+import type { Matter } from "../../src/index.js";
 import { addItem, balanceOf, topUp } from "../sales.js";
 import { eventually, kassa, stripe } from "../setup.js";
-import { AFTER_SALE, BEHAVIOURS, Customer } from "./customers.js";
-import { backlog, calmDown, counts, killPod, workers } from "./faults.js";
-import { INCIDENTS, REFUSALS, REFUSED, refundsFail } from "./incidents.js";
-import { DATA, PAYMENTS, POD_PORT } from "./plan.js";
+import { type AtStripe, checkCharges, checkEnd, checkList, ofOrder } from "./books.js";
+import { AFTER_SALE, BEHAVIOURS, Customer, cents, sum } from "./customers.js";
+import { backlog, calmDown, counts, killPod, replaceWorkers, workers } from "./faults.js";
+import { INCIDENTS, REFUSED, refundsFail } from "./incidents.js";
+import { DATA, OLD_WORKER, PAYMENTS, POD_PORT } from "./plan.js";
+import { takeNextStep } from "./staff.js";
+import { raiseLevel, replacePods } from "./upgrade.js";
 
 const AT_ONCE = 8;
 const VISITS_PER_POD_KILL = 40;
 const STOCK = 4 * PAYMENTS;
 const ITEMS = ["4.10", "8.20", "19.99"].map((price) => ({ sku: `Mug ${randomUUID()}`, price }));
-const ALL_INCIDENTS = [...INCIDENTS, ...REFUSALS];
+/** No order needs as many steps, unless they go round in circles. */
+const STEPS_MAX = 12;
 
 const OTHER_CLUSTER = "staging";
 
-// The numbers of capture methods, gifts, behaviours, events after a sale, incidents and neighbours share no factor, so they mix.
+// The numbers of capture methods, gifts, behaviours, events after a sale, incidents, timings and neighbours share no factor, so they mix.
 const visits = Array.from({ length: PAYMENTS }, (_, n) => {
   const capture = n % 3 === 0 ? "automatic" : "manual";
+  const { sku, price } = ITEMS[Math.floor(n / 3) % ITEMS.length]!;
   return {
     ...BEHAVIOURS[capture][n % BEHAVIOURS[capture].length]!,
-    customer: new Customer(ITEMS[Math.floor(n / 3) % ITEMS.length]!.sku, n % 2 ? "0" : "5", capture),
+    customer: new Customer(sku, cents(price), n % 2 ? "0" : "5", capture),
     afterSale: AFTER_SALE[n % AFTER_SALE.length]!,
-    incident: ALL_INCIDENTS[n % ALL_INCIDENTS.length]!,
+    incident: INCIDENTS[n % INCIDENTS.length]!,
+    /** When the incident begins and ends in an upgrade, and whether staff come before its end. */
+    timing: n % 7,
     /** A customer of another cluster pays the same amount first. */
     hasNeighbour: n % 17 < 2,
   };
@@ -36,14 +44,7 @@ const visits = Array.from({ length: PAYMENTS }, (_, n) => {
 /** The other cluster's payments, each with the status that it must keep. */
 const foreign = new Map<string, string>();
 const sales = visits.filter(({ charges }) => charges);
-const ordersOf = ({ id }: Customer) => kassa.listOrders(id).toArray();
-const paidOrderOf = async (customer: Customer) => (await ordersOf(customer)).find(({ state }) => state === "paid")!;
-
-/** Not the package's own conversion, so that a mistake there shows. */
-const cents = (amount: string) => Math.round(Number(amount) * 100);
-const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0);
-const cardPartOf = (record: Order["refunds"][number]) => cents(record.external_amount) + cents(record.settled_amount);
-const nameOf = ({ id, metadata }: Stripe.Refund | Stripe.Dispute) => metadata?.kassa_refund ?? id;
+type Sale = (typeof sales)[number];
 
 async function whileKillingPods<T>(all: T[], act: (visit: T) => Promise<unknown>) {
   const queue = all.entries();
@@ -66,7 +67,7 @@ async function payInOtherCluster(order: Order, customer: Customer) {
   foreign.set(payment, customer.capture === "manual" ? "requires_capture" : "succeeded");
 }
 
-async function readStripe() {
+async function readStripe(): Promise<AtStripe> {
   const all = { limit: 10_000 };
   const payments = await stripe.paymentIntents.list({ limit: 100 }).autoPagingToArray(all);
   const others = payments.filter(({ id }) => foreign.has(id));
@@ -78,86 +79,59 @@ async function readStripe() {
   };
 }
 
-/** Returns whether a card has paid the order, how many other charges name the order, and the matters that the order must have. */
-function checkOrder(order: Order, { payments, refunds, disputes }: Awaited<ReturnType<typeof readStripe>>) {
-  const attempts = payments.filter(({ metadata }) => metadata.kassa_order === order.ref);
-  assert.ok(
-    attempts.every(({ status }) => status !== "requires_capture"),
-    "an authorization is left open",
-  );
-  const succeeded = attempts.filter(({ status }) => status === "succeeded");
-  const strays = succeeded.filter(({ id }) => id !== order.reference);
-  const charged = succeeded
-    .filter((it) => !strays.includes(it))
-    .map(({ id, amount, currency }) => [id, amount, currency]);
-  const isUndone = order.refunds.some(({ id }) => id === "card-failed");
-  if (isUndone) assert.deepEqual([order.refunded, order.fulfilment], [order.total, "cancelled"]);
-  const isSold = order.state === "paid" && !isUndone;
-  assert.deepEqual(charged, isSold ? [[order.reference, cents(order.external_amount), "eur"]] : []);
+/** By the id of their customer, without repeats. */
+type Lists = Map<string | null | undefined, Matter[]>;
 
-  const ofOrder = [...refunds, ...disputes].filter(({ payment_intent }) =>
-    attempts.some(({ id }) => id === payment_intent),
+/** Returns both workers' matters. `isEnd` adds the checks for an empty list. */
+async function compareBooks(isEnd: boolean): Promise<Lists> {
+  const lists = await Promise.all(workers.map(({ running }) => running.matters()));
+  // A worker lists a void of 0.12.0 only if it happens to look at that payment again.
+  const [first, second] = lists.map((list) =>
+    list
+      .filter(({ kind }) => kind !== "debt_unknown")
+      .map(({ id }) => id)
+      .sort(),
   );
-  const names = ofOrder.map(nameOf);
-  assert.deepEqual(names, [...new Set(names)], "a refund was sent twice");
-  const failed = ofOrder.filter(({ status }) => status === "failed").map(nameOf);
-  const unpaid = order.refunds.filter(
-    ({ id, wallet_amount }) => id === REFUSED || (failed.includes(id) && wallet_amount !== "0"),
-  );
-  const paidBack = ofOrder.filter(({ status }) => ["succeeded", "needs_response", "lost"].includes(status!));
-  const due = order.refunds.filter((record) => isSold && cardPartOf(record) > 0 && !unpaid.includes(record));
-  assert.deepEqual(
-    paidBack.map((it) => [nameOf(it), it.amount]).sort(),
-    due.map((record) => [record.reference ?? record.id, cardPartOf(record)]).sort(),
-  );
-  const matters = [
-    ...strays.map(() => "charge_mismatch null"),
-    ...unpaid.map(({ id }) => `refund_unpaid ${id}`),
-    ...failed.filter((name) => !unpaid.some(({ id }) => id === name)).map((name) => `refund_owed ${name}`),
-    ...(order.fulfilment === "open" && due.some(({ reference }) => reference) ? ["parcel_open null"] : []),
-  ];
-  return { isSold, strays: strays.length, matters: matters.map((matter) => `${order.ref} ${matter}`) };
-}
-
-async function compareBooks() {
+  assert.deepEqual(first, second, "the workers' lists");
+  if (isEnd) assert.deepEqual(lists.flat(), []);
   const atStripe = await readStripe();
-  const matters: string[] = [];
   let unitsTaken = 0;
-  for (const { name, charges, hasStray, customer } of visits) {
+  for (const { name, charges, hasStray, customer, incident } of visits) {
+    const orders = await kassa.listOrders(customer.id).toArray();
     try {
-      const orders = await ordersOf(customer);
-      const results = orders.map((order) => checkOrder(order, atStripe));
+      const results = orders.map((order) => checkCharges(order, ofOrder(order, atStripe)));
       assert.equal(results.filter(({ isSold }) => isSold).length, charges);
       assert.equal(sum(results.map(({ strays }) => strays)), hasStray && customer.capture === "automatic" ? 1 : 0);
-      matters.push(...results.flatMap((result) => result.matters));
       const standing = orders.filter(({ state }) => state === "held" || state === "paid");
       const spent = sum(
         standing.map((order) => cents(order.wallet_amount) - sum(order.refunds.map((it) => cents(it.wallet_amount)))),
       );
       assert.equal(cents(await balanceOf(customer.id)), cents(customer.gift) - spent);
-      unitsTaken += sum(standing.flatMap(({ lines }) => lines.map(({ quantity, refunded }) => quantity - refunded)));
+      for (const order of orders) {
+        for (const list of lists)
+          checkList(
+            order,
+            ofOrder(order, atStripe),
+            list.filter((it) => it.order?.ref === order.ref),
+          );
+        if (isEnd && order.state === "paid") checkEnd(order, ofOrder(order, atStripe), customer, spent);
+      }
+      unitsTaken += sum(standing.map(({ lines: [mugs] }) => mugs!.quantity - mugs!.refunded));
     } catch (cause) {
-      throw new Error(`The books are wrong for a customer who ${name}, with ${customer.capture} capture`, { cause });
+      const facts = JSON.stringify({ customer, incident: INCIDENTS.indexOf(incident), orders });
+      throw new Error(`The books are wrong for a customer who ${name}: ${facts}`, { cause });
     }
   }
   const items = await kassa.listItems({ id: ITEMS.map(({ sku }) => sku) }).toArray();
   assert.equal(sum(items.map(({ available }) => STOCK - available)), unitsTaken);
-  for (const { running } of workers) {
-    const listed = (await running.matters()).map(({ order, kind, about }) => `${order?.ref} ${kind} ${about}`);
-    assert.deepEqual(listed.sort(), matters.sort());
-  }
-  const { payments, refunds, disputes } = atStripe;
-  const strays = matters.filter((matter) => matter.includes(" charge_mismatch ")).length;
-  assert.equal(payments.filter(({ status }) => status === "succeeded").length, sales.length + strays);
-  assert.ok(!refunds.some(({ payment_intent }) => foreign.has(payment_intent as string)));
-  const automatic = payments.filter(({ capture_method }) => capture_method !== "manual").length;
-  const refused = matters.filter((matter) => matter.endsWith(REFUSED)).length;
-  assert.equal(refused > 0, disputes.length > 0);
-  return `${payments.length} attempts to pay, ${automatic} of them without manual capture, ${foreign.size} more in another cluster, ${sales.length} orders paid, ${strays} stray charges, ${refunds.length} refunds to cards, ${disputes.length} disputes, ${matters.length} matters, ${refused} of them refused refunds`;
+  assert.ok(!atStripe.refunds.some(({ payment_intent }) => foreign.has(payment_intent as string)));
+  const matters = new Map(lists.flat().map((matter) => [matter.id, matter]));
+  assert.ok(matters.values().every(({ order }) => visits.some(({ customer }) => customer.id === order?.customer)));
+  return Map.groupBy(matters.values(), ({ order }) => order?.customer);
 }
 
 /** A comparison keeps the stand-in busy for seconds, so the workers go first. The test waits for as long as their backlog changes. */
-async function booksAgree(): Promise<string> {
+async function booksAgree(isEnd = false): Promise<Lists> {
   for (let left = await eventually(backlog); left !== "0,0"; left = await eventually(backlog)) {
     await eventually(
       async () => assert.notEqual(await backlog(), left, `the workers are stuck with ${left} payments`),
@@ -166,25 +140,76 @@ async function booksAgree(): Promise<string> {
   }
   return eventually(async () => {
     assert.equal(await backlog(), "0,0", "the workers have payments left");
-    return compareBooks();
+    return compareBooks(isEnd);
   }, 2000);
 }
 
-/** The books must agree both while the incidents last and after they have ended. */
-async function goThroughIncidents() {
-  const endings: (() => Promise<unknown>)[] = [];
-  await whileKillingPods(sales, async ({ customer, incident }) => {
-    const order = await paidOrderOf(customer);
-    const { reference, total, refunded, external_amount, refunds } = order;
-    const left = Math.min(cents(total) - cents(refunded), cents(external_amount) - sum(refunds.map(cardPartOf)));
-    endings.push(await (left > 0 ? incident : refundsFail)(reference!, left, order));
-  });
-  await booksAgree();
-  await whileKillingPods(endings, (end) => end());
-  await booksAgree();
+/** Staff take a step for each of these visits' customers, and look at the list again, until no step is left. */
+async function staffWork(some: Sale[]): Promise<void> {
+  for (let steps = 0, hasActed = true; hasActed; steps++) {
+    const lists = await booksAgree();
+    const listed = some.filter(({ customer }) => lists.has(customer.id));
+    assert.ok(
+      steps < STEPS_MAX,
+      `staff cannot end these matters: ${JSON.stringify(listed.map((it) => lists.get(it.customer.id)))}`,
+    );
+    hasActed = false;
+    await whileKillingPods(listed, async ({ customer }) => {
+      if (await takeNextStep(lists.get(customer.id)!, customer)) hasActed = true;
+    });
+  }
 }
 
-test(`${PAYMENTS} card payments end the same in kassa and at Stripe, or on the list`, async (t) => {
+const endings = new Map<Sale, () => Promise<unknown>>();
+const timed = (...timings: number[]) => sales.filter(({ timing }) => timings.includes(timing));
+
+async function beginIncidents(some: Sale[]): Promise<void> {
+  await whileKillingPods(some, async (sale) => {
+    const { customer, incident } = sale;
+    const order = await customer.paidOrder();
+    const onCard = cents(order.external_amount) - sum(order.refunds.map((it) => cents(it.external_amount)));
+    const amount = Math.min(onCard, cents(order.lines[0]!.total) - customer.creditFor(order));
+    endings.set(
+      sale,
+      await (amount > 0 ? incident : refundsFail)({ payment: order.reference!, amount, order, customer }),
+    );
+  });
+}
+
+async function endIncidents(some: Sale[]): Promise<void> {
+  await whileKillingPods(
+    some.filter((sale) => endings.has(sale)),
+    (sale) => endings.get(sale)!(),
+  );
+  for (const sale of some) endings.delete(sale);
+}
+
+/** Incidents begin and end before, during and after the upgrade. Returns what was open when the level rose. */
+async function upgradeAmongIncidents(): Promise<string> {
+  await beginIncidents(timed(0, 1, 2, 3, 4));
+  await booksAgree();
+  await endIncidents(timed(0));
+  await booksAgree();
+  await replaceWorkers();
+  await endIncidents(timed(1));
+  await replacePods(1);
+  await beginIncidents(timed(5));
+  await replacePods(3);
+  const matters = [...(await booksAgree()).values()].flat();
+  const disputes = (await readStripe()).disputes.filter(({ status }) => status === "needs_response").length;
+  const blocked = matters.filter(({ about }) => about === REFUSED).length;
+  assert.ok(disputes > 0 && blocked > 0, "the upgrade meets no open dispute, or no blocked refund");
+  await raiseLevel();
+  // Nothing but the level tells the workers to look again.
+  await booksAgree();
+  await beginIncidents(timed(6));
+  const kinds = Object.entries(Object.groupBy(matters, ({ kind }) => kind)).map(
+    ([kind, all]) => `${all.length} ${kind}`,
+  );
+  return `the level rose with ${disputes} open disputes, ${blocked} refused refunds, and these matters: ${kinds.sort().join(", ")}`;
+}
+
+test(`after ${PAYMENTS} card payments and the work of staff, kassa, Stripe and the tax agree`, async (t) => {
   for (const { sku, price } of ITEMS) await addItem(sku, price, STOCK);
   await whileKillingPods(visits, async ({ customer, act, hasNeighbour }) => {
     if (customer.gift !== "0") await topUp(customer.id, customer.gift);
@@ -194,17 +219,29 @@ test(`${PAYMENTS} card payments end the same in kassa and at Stripe, or on the l
   });
   // A refund makes a worker look at its payment again, which would hide a payment that the worker has forgotten.
   await booksAgree();
-  await whileKillingPods(sales, async ({ customer, afterSale }) => afterSale(await paidOrderOf(customer)));
-  await booksAgree();
-  await goThroughIncidents();
-  await calmDown();
+  await whileKillingPods(sales, async ({ customer, afterSale }) => afterSale(await customer.paidOrder(), customer));
+  const kinds = [...(await booksAgree()).values()].flat().map(({ kind }) => kind);
+  assert.deepEqual([...new Set(kinds)], ["charge_mismatch"]);
 
-  t.diagnostic(await booksAgree());
-  for (const [fault, times] of Object.entries(counts).sort()) t.diagnostic(`${fault}: ${times}`);
-  for (const fault of ["webhooks lost", "webhooks late", "webhooks doubled", "kills of pods", "kills after"]) {
+  if (OLD_WORKER) t.diagnostic(await upgradeAmongIncidents());
+  else await beginIncidents(sales);
+  await staffWork(timed(2, 3, 5, 6));
+  await endIncidents(sales);
+  await staffWork(visits);
+  await calmDown();
+  await booksAgree(true);
+
+  const { payments, refunds, disputes } = await readStripe();
+  const automatic = payments.filter(({ capture_method }) => capture_method !== "manual").length;
+  t.diagnostic(
+    `${payments.length} attempts to pay, ${automatic} of them without manual capture, ${foreign.size} more in another cluster, ${sales.length} orders paid, ${refunds.length} refunds to cards, ${disputes.length} disputes`,
+  );
+  for (const [what, times] of Object.entries(counts).sort()) t.diagnostic(`${what}: ${times}`);
+  const faults = ["webhooks lost", "webhooks late", "webhooks doubled", "kills of pods", "kills after"];
+  for (const what of [...faults, "staff, at shop_owes", "staff, at customer_owes"]) {
     assert.ok(
-      Object.keys(counts).some((name) => name.startsWith(fault)),
-      `no ${fault}`,
+      Object.keys(counts).some((name) => name.startsWith(what)),
+      `no ${what}`,
     );
   }
 });

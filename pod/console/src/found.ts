@@ -53,9 +53,9 @@ function itemParts(item: Item) {
   ];
 }
 
-function orderParts(order: Order, entries: Entry[] | Error) {
+function orderParts(order: Order) {
   const figures = lineFigures(order);
-  const notes = lineNotes(order, entries instanceof Error ? [] : entries);
+  const notes = lineNotes(order);
   const lines = order.lines.map((line) =>
     row(
       [isolate(line.sku), ...notes.get(line)!].join(" · "),
@@ -130,7 +130,7 @@ export function entity(title: string, found: Found, entries: Entry[] | Error) {
   return [
     make("h3", "", order ? orderTitle(order) : title),
     make("p", "", capitalize(problem ?? "")),
-    ...(order ? orderParts(order, entries) : item ? itemParts(item) : []),
+    ...(order ? orderParts(order) : item ? itemParts(item) : []),
     facts([...(customer ? describeWallet(customer) : stateFacts(state)), ...(located ? storage(located) : [])]),
     ...(order ? orderHistory(order, entries) : shardHistory(found)),
   ];

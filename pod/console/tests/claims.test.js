@@ -7,7 +7,6 @@ import {
   confirm,
   controlOf,
   hasNoWarning,
-  listedSums,
   loaded,
   loseAnswers,
   open,
@@ -30,16 +29,16 @@ const units = (quantity) => [{ line: 0, quantity }];
 const sellFour = (name, terms) =>
   sell(name, { lines: [{ sku: name, quantity: 4, unit_price: "25" }], discount: "0", ship: false, ...terms });
 
-test("after a won dispute, units that were cancelled for nothing are listed, and the form's advice pays them", async () => {
+test("the void of a chargeback warns of units that were cancelled for nothing, and its advice pays them", async () => {
   const { order } = await sellFour("cancelled", { ship: true });
+  await v1(`${order}/refunds/dispute`, { amount: "100", settled: true, reason: "fraud" });
   await open(order);
-  await act("Record chargeback", { Amount: "100" }, "€100.00?");
   await act("Cancel", {}, "Cancel 4 units and refund €0.00?");
-  await prepare("Void chargeback", { Reason: "the dispute is won" }, "Void the chargeback");
-  await warns(/After this void, €0.00 has gone back in all.*come to €100.00/);
+  await shows(page, "#notice", "Cancelled 4 units, without a refund.");
+  await prepare("Void", { Reason: "the dispute is won" }, "Void the chargeback");
+  await warns(/After this void, €0.00 is refunded in all.*come to €100.00.*use Refund without units/);
   await looksRight(page, "office-void-below-units");
   await confirm();
-  assert.deepEqual(await listedSums(), ["€100.00", "€0.00", "€100.00"]);
   await prepare("Refund", { Amount: "100" }, "Refund €100.00?");
   await hasNoWarning();
   await confirm();
@@ -54,11 +53,7 @@ test("a refund's form shows the units' value and earlier money, and warns of an 
   await press(page, "Refund");
   await controlOf("Units").fill("1");
   await controlOf("Amount").fill("40");
-  assert.deepEqual(await texts("dialog .facts div"), [
-    "Value of the units recorded as cancelled or returned€0.00",
-    "Money that has gone back, for any reason€10.00",
-    "Value of the chosen units€25.00",
-  ]);
+  await shows(page, "dialog form", /€10.00 has gone back.*Value of the chosen units€25.00/);
   await warns("€40.00 is more than the chosen units' value of €25.00.");
   await looksRight(page, "office-above-value");
   await review({});
@@ -133,7 +128,7 @@ test("the office asks for a refund's amount exactly if kassa has no default, and
     [{}, [{ ...one, amount: "24" }], 1, "25"],
     [{}, [{ ...one, amount: "24" }, scratch], 3, null],
     [{}, [{ ...one, isVoided: true }], 3, "75"],
-    [{}, [{ ...one, isVoided: true, isRepeated: true }], 3, null],
+    [{}, [{ ...one, isVoided: true }, { amount: "25" }], 3, null],
     [{}, [{ amount: "100" }], 1, null],
     [discounted, [], 1, null],
     [discounted, [], 4, "20"],
@@ -145,10 +140,9 @@ test("the office asks for a refund's amount exactly if kassa has no default, and
   ];
   for (const [index, [terms, refunds, quantity, expected]] of cases.entries()) {
     const { order } = await sellFour(`doubt-${index}`, terms);
-    for (const [id, { isVoided, isRepeated, ...refund }] of refunds.entries()) {
+    for (const [id, { isVoided, ...refund }] of refunds.entries()) {
       await v1(`${order}/refunds/${id}`, { ...refund, reason: "earlier" });
       if (isVoided) await v1(`${order}/refunds/${id}/void`, { reason: "failed" }, "POST");
-      if (isRepeated) await open(order).then(() => act("Refund again", {}, "?"));
     }
     await open(order);
     await prepare("Refund", { Units: String(quantity) }, /./);
@@ -159,31 +153,6 @@ test("the office asks for a refund's amount exactly if kassa has no default, and
     if (expected) assert.equal((await answer).refunds.at(-1).amount, expected, `kassa, in case ${index}`);
     else await assert.rejects(answer, /send an `amount`/, `kassa, in case ${index}`);
   }
-});
-
-test("Refund again is offered only if the office can tell that the voided money was no chargeback", async () => {
-  const { order, customer } = await sellFour("busy");
-  const voidRefund = (id) => v1(`${order}/refunds/${id}/void`, { reason: "void" }, "POST");
-  await v1(`${order}/refunds/dispute`, { amount: "20", settled: true, reason: "fraud" });
-  await v1(`${order}/refunds/failed`, { amount: "7", reason: "late" });
-  await voidRefund("dispute");
-  const lines = [{ sku: "fee", quantity: 1, unit_price: "1", stock: false }];
-  for (let batch = 0; batch < 16; batch++) {
-    const orders = Array.from({ length: 125 }, (_, n) => ({
-      customer: "busy",
-      id: `${batch}-${n}`,
-      currency: "EUR",
-      lines,
-      payment: "external",
-    }));
-    await v1("orders", { orders }, "POST");
-  }
-  assert.ok((await v1(customer)).version > 2000);
-  await voidRefund("failed");
-  await open(order);
-  assert.deepEqual(await texts(".history button"), ["Refund again"]);
-  assert.deepEqual(await listedSums(), ["€0.00", "€0.00", "€27.00"]);
-  await prepare("Refund again", {}, "Refund €7.00?");
 });
 
 test("Change name does not overwrite a colleague's name, and outlasts a change of stock", async () => {

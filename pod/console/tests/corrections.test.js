@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
-import { act, confirm, listedSums, loaded, loseAnswers, open, page, prepare, recorded, review, sell, useOffice, v1, warns, WRITES } from "./office.js";
+import { act, confirm, loaded, open, page, prepare, review, sell, useOffice, v1, warns, WRITES } from "./office.js";
 import { looksRight, press, shows } from "./shop.js";
 
 useOffice(["load", "shop"]);
@@ -19,80 +19,49 @@ async function offers(buttons) {
   assert.deepEqual(await page.locator(".history button").allTextContents(), buttons);
 }
 
-test("a refund that the provider failed to pay is voided, and refunded once more with its own tax", async () => {
-  const { order, customer } = await sell("failed", { ship: false });
+test("a refund that was entered by mistake is voided, and one that the provider could not pay has failed", async () => {
+  const { order } = await sell("failed", { ship: false });
   await v1(`${order}/refunds/a%2Fb`, { lines: units(2), reason: "too small" });
   await open(order);
-  await prepare("Void refund", { Reason: "the card is closed" }, "Void the refund of €23.36?");
-  await warns("A void recalls nothing from the provider.");
+  await prepare("Void", { Reason: "the wrong order" }, "Void the refund of €23.36?");
+  await warns("A void recalls nothing from the provider");
   await looksRight(page, "office-void");
   await confirm();
   assert.equal((await v1(order)).refunded, "0");
+  await shows(page, ".history", /Refunded €23.36.*by shop-1.*Voided the refund of €23.36.*by load-1.*the wrong order/);
+  await offers([]);
 
-  await prepare("Refund again", { "Refund to": ["wallet"] }, "Refund €23.36?");
-  await warns("Go on only if the shop has agreed to give this money back.");
-  await warns("The voided refund gave €0.00 to the wallet, and this one gives it €23.36.");
-  assert.equal(await page.locator("dialog .warn").count(), 2);
-  let isReloaded = false;
-  await loseAnswers(() => !isReloaded);
-  await Promise.all([page.waitForResponse("**/refunds/*"), press(page, "Confirm")]);
-  await page.reload();
-  isReloaded = true;
-  await recorded();
-  assert.deepEqual((await v1(order)).refunds.map((it) => [it.amount, it.tax]), [["0", "0"], ["23.36", "3.66"]]);
-  assert.deepEqual((await v1(customer)).balances, { EUR: "23.36" });
-  await shows(page, ".history", /Refunded €23.36.*by shop-1.*Voided the refund of €23.36.*by load-1.*the card is closed.*Refunded €23.36.*by load-1/);
-  await open("");
-  await shows(page, ".figures", "€75.00Refunds€46.72Voided refunds€23.36After refunds€51.64");
-
-  // The customer has spent some of the money, so this refund cannot be taken back.
-  await v1(`${customer}/adjustments/spent`, { delta: "-1", currency: "EUR", reason: "spent" });
+  await v1(`${order}/refunds/c%2Fd`, { amount: "10", reason: "late" });
   await open(order);
-  await offers(["Void refund"]);
-  await looksRight(page, "office-corrected");
-  await prepare("Void refund", { Reason: "a mistake" }, "?");
+  await act("Refund failed", { Reason: "the card is closed" }, "€10.00 has not reached the card?");
+  await act("Record payment", { "What happened": ["into wallet"] }, "€10.00 to the customer?");
+  const { outstanding, payments } = await v1(order);
+  assert.deepEqual([outstanding, payments.length], ["0", 1]);
+  await open("");
+  await shows(page, ".figures", "€75.00Refunds€33.36Voided refunds€23.36After refunds€65.00");
+
+  // The customer has this money, and so owes it after a void.
+  await open(order);
+  await prepare("Void", { Reason: "a mistake" }, "?");
+  await shows(page, ".effects", "Afterwards, the customer owes €10.00.");
   assert.doesNotMatch(await page.locator("dialog").textContent(), /provider/);
-  await press(page, "Confirm");
-  await shows(page, "dialog .bad", "Nothing was recorded. The customer's wallet has too little money");
 });
 
-test("a chargeback is recorded with nothing for the shop to pay, and later refunds allow for it", async () => {
+test("later refunds allow for a chargeback that is stored as a refund", async () => {
   await v1("customers/disputed", {});
   await v1("customers/disputed/adjustments/gift", { delta: "25", currency: "EUR", reason: "gift" });
   const { order } = await sell("disputed", { wallet_amount: "25" });
+  await v1(`${order}/refunds/dispute`, { amount: "20", settled: true, reference: "dp_1", reason: "fraud" });
   await open(order);
-  await prepare("Record chargeback", { Amount: "51" }, "Record a chargeback");
-  await shows(page, "dialog .bad", "up to €50.00");
-  await review({ Amount: "20", disputed: true, postage: true, "Provider's reference": "dp_1" });
-  await warns("stays on the list to pack");
-  await confirm();
-  const { refunds } = await v1(order);
-  assert.deepEqual(refunds.map((it) => [it.settled_amount, it.external_amount, it.tax, it.reference]), [["20", "0", "2.93", "dp_1"]]);
   await shows(page, ".history", /Already given back by the provider.*dp_1/);
-  await prepare("Record chargeback", { Amount: "20", Tax: "0" }, "?");
-  await warns("Check that this is not the same money.");
-  await open(order);
   await prepare("Cancel", {}, "refund €55.00?");
   await shows(page, ".effects", /pays €30.00 to the card.*€25.00 goes to the customer's wallet/);
   await open(order);
-  await act("Void chargeback", { Reason: "the dispute is won" }, "Void the chargeback of €20.00?");
-});
-
-test("a voided chargeback is not offered again, even if its entries are gone", async () => {
-  const { order, customer } = await sell("won");
-  await v1(`${order}/refunds/dispute`, { amount: "20", settled: true, reason: "fraud" });
-  await open(order);
-  await act("Void chargeback", { Reason: "the dispute is won" }, "Void the chargeback of €20.00?");
+  await offers(["Void"]);
+  await act("Void", { Reason: "the dispute is won" }, "Void the chargeback of €20.00?");
+  await shows(page, "#notice", "Voided the chargeback of €20.00.");
   await shows(page, ".history", /Already given back by the provider.*Voided the chargeback or provider's refund of €20.00/);
   await offers([]);
-  assert.deepEqual(await listedSums(), ["€0.00", "€0.00", "€20.00"]);
-  await looksRight(page, "office-won-dispute");
-
-  await page.route(`**/${customer}/entries?*`, (route) => route.fulfill({ json: { data: [], cursor: null, has_more: false, truncated: true } }));
-  await open(order);
-  assert.deepEqual(await listedSums(), ["€0.00", "€0.00", "€20.00"]);
-  await offers([]);
-  await act("Refund", { Amount: "20", Tax: "0" }, "Refund €20.00?");
 });
 
 test("after a chargeback without lines, a refund of some units asks for its amount", async () => {
@@ -100,7 +69,7 @@ test("after a chargeback without lines, a refund of some units asks for its amou
   await v1(`${order}/refunds/dispute`, { amount: "30", settled: true, reason: "fraud" });
   await open(order);
   await prepare("Refund", { "Units of lamp": "1" }, "Refund order");
-  await shows(page, "dialog form", /Enter the amount.*Money that has gone back, for any reason€30.00/);
+  await shows(page, "dialog form", /Enter the amount.*€30.00 has gone back/);
   await review({ Amount: "2" });
   await confirm();
   assert.equal((await v1(order)).refunded, "32");
@@ -127,50 +96,25 @@ test("a shipment of the wrong order is voided, and a tracking number comes late"
   await shows(page, "#view tr", /^Shipment voided.*\+620$/);
 });
 
-test("an order shows that money was voided, until that money is refunded again", async () => {
-  const { order, customer } = await sell("open");
-  const texts = (selector) => page.locator(`#view ${selector}`).allTextContents();
-  const lineNotes = () => texts("section:has(h2:text('Lines')) td small");
-  await v1(`${order}/shipments/all`, {});
-  await v1(`${order}/refunds/return`, { lines: units(1), reason: "too small" });
-  await v1(`${order}/refunds/before`, { amount: "11.68", reason: "late" });
-  await v1(`${order}/refunds/return/void`, { reason: "the card is closed" }, "POST");
-  await v1(`${order}/refunds/after`, { lines: units(2), amount: "20", reason: "too large" });
-  for (const path of [customer, order]) {
-    await open(path);
-    assert.deepEqual([await texts(".badge"), await texts(".badge.good")], [["Shipped", "Partly refunded", "Money was voided"], []]);
-  }
-  assert.deepEqual(await lineNotes(), ["6 shipped, 1 returned (refund voided), 2 returned", ""]);
-  assert.deepEqual(await listedSums(), ["€35.04", "€31.68", "€11.68"]);
-  await looksRight(page, "office-open-money");
-
-  await act("Refund again", {}, "Refund €11.68?");
-  await v1(`${order}/refunds/${(await v1(order)).refunds.at(-1).id}/void`, { reason: "closed again" }, "POST");
-  await open(order);
-  assert.deepEqual(await listedSums(), ["€35.04", "€31.68", "€11.68"]);
-  await v1(`${order}/refunds/credit`, { amount: "11.68", to: "wallet", reason: "store credit" });
-  await open(order);
-  assert.deepEqual([await texts(".warn"), await texts(".badge.good"), await lineNotes()], [[], ["Shipped"], ["6 shipped, 3 returned", ""]]);
-});
-
 test("an amount alone needs its lines or its tax if the order has several tax rates", async () => {
   const line = (sku, unit_price, tax) => ({ sku, quantity: 1, unit_price, tax, stock: false });
   const buy = (name, ...lines) => sell(name, { lines, discount: "0", tax_included: true, ship: false });
   const { order } = await buy("rates", line("book", "100", "0"), line("coat", "119", "19"));
+  await v1(`${order}/payments/dispute`, { amount: "-100", via: "provider", reason: "fraud" });
   await open(order);
-  for (const [action, Amount, answer] of [["Record chargeback", "100", { book: true }], ["Refund", "11.90", { coat: true }], ["Refund", "10", { Tax: "1" }]]) {
+  for (const [action, Amount, answer] of [["Write off", "", { book: true }], ["Refund", "11.90", { coat: true }], ["Refund", "10", { Tax: "1" }]]) {
     await prepare(action, { Amount }, /./);
     assert.match(await page.locator("dialog").innerText(), /Choose the lines that the amount is for, or enter its tax/);
     if (answer.book) await looksRight(page, "office-tax-rates");
     await review(answer);
     await confirm();
   }
-  await act("Record chargeback", { Amount: "97.10" }, "€97.10?");
+  await act("Refund", { Amount: "97.10" }, "€97.10?");
   assert.deepEqual((await v1(order)).refunds.map(({ tax, lines }) => [tax, lines]), [["0", []], ["1.9", []], ["1", []], ["16.1", []]]);
 
   // These taxes differ from 19% only by their rounding.
   await open((await buy("rate", line("pin", "0.99", "0.16"), line("coat", "119", "19"), line("gift", "0", "0"))).order);
-  await prepare("Record chargeback", { Amount: "11.90" }, "€11.90?");
+  await prepare("Refund", { Amount: "11.90" }, "€11.90?");
   await shows(page, ".effects", "includes €1.90 of tax");
 });
 
@@ -200,9 +144,16 @@ test("a statement says who put money into a wallet", async () => {
   await shows(page, "#view tr", /^Wallet adjusted.*load-1.*\+€500.00/);
 });
 
-test("a shipment, a refund or a void that a cancellation overtakes on its way is refused", async () => {
+test("a shipment, a refund, a payment, a failure or a void that a cancellation overtakes on its way is refused", async () => {
   const reason = { Reason: "a mistake" };
-  for (const [action, fields] of [["Ship", { Units: "1" }], ["Refund", { Amount: "1", Tax: "0" }], ["Void shipment", reason], ["Void refund", reason]]) {
+  for (const [action, fields] of [
+    ["Ship", { Units: "1" }],
+    ["Refund", { Amount: "1", Tax: "0" }],
+    ["Record payment", { "What happened": ["withdrawn"], Amount: "2" }],
+    ["Void shipment", reason],
+    ["Refund failed", reason],
+    ["Void", reason],
+  ]) {
     const { order } = await sell(action);
     await v1(`${order}/shipments/first`, { lines: units(1) });
     const { version } = await v1(`${order}/refunds/first`, { amount: "1", reason: "late" });

@@ -155,7 +155,7 @@ test("a chargeback is not called a refund, and a voided refund keeps its parts",
   await looksRight(page, "order");
   await looksRight(office, "office-voids");
 
-  // Without the entries, nothing tells a voided refund from a voided chargeback.
+  // Without the entries, a voided chargeback is only known as a refund.
   await page.route(
     "**/customers/dan/entries?*",
     (route) => route.fulfill({ status: 503, json: { detail: "the pod is busy" } }),
@@ -163,8 +163,22 @@ test("a chargeback is not called a refund, and a voided refund keeps its parts",
   );
   allSay(
     [await lookUp(page, "order", ref)],
-    ["Refund or chargeback of €20.00", "statement could not be read. The pod is busy."],
+    ["Voided the refund of €20.00", "statement could not be read. The pod is busy."],
   );
+});
+
+test("an invoice is not paid by card, and both pages say who owes what", async () => {
+  const lines = [{ sku: "POST", quantity: 1, unit_price: "30", stock: false }];
+  const { ref } = await send("PUT", "customers/ida/orders/1", { lines, currency: "EUR", payment: "invoice" });
+  await send("PUT", `orders/${ref}/payments/part`, { amount: "10", via: "other", reason: "instalment" });
+  const texts = [await lookUp(page, "order", ref), await inOffice(`orders/${ref}`)];
+  allSay(texts, ["The customer owes €20.00", "Invoiced €30.00", "Received €10.00 by bank transfer or in cash"]);
+  for (const text of texts) assert.doesNotMatch(text, /card/);
+  await showStatement(page, "customer", "ida");
+  assert.deepEqual((await statementRows(page)).slice(0, 2), [
+    "1 | Payment | – | €0.00 | Amount: €10.00 · Received €10.00 by bank transfer or in cash · instalment",
+    "1 | Order invoiced | – | €0.00 | Amount: €30.00 · Invoiced: €30.00",
+  ]);
 });
 
 test("a ref or a cart is found whatever the customer's field holds", async () => {

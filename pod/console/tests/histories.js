@@ -31,46 +31,29 @@ export const START = {
     lines: [line(2, BOOK_PRICE, { shipped: 2 }), line(1, LAMP_PRICE), line(1, POSTAGE, { stock: false })],
     refunds: [],
   },
-  /** The entry of each void. */
-  entries: [],
-  /** The ids of the refunds that named units, and of those that have paid such a refund again. */
-  refundsForUnits: [],
-  /** The ids of the refunds that took a book back without restocking. After a void, only an entry tells that it came back. */
+  /** The ids of the refunds that took a book back without restocking. After a void, nothing tells that it came back. */
   returnsWithoutRestock: [],
-  /** The last step: its kind, the index of the refund that it voids or repeats, and the history before it. */
+  /** The last step: its kind, the index of the refund that it voids, and the history before it. */
   last: null,
   record: {
     /** What the shop has agreed to give back, and what the customer has got. */
     agreed: 0,
     paid: 0,
-    keptFees: 0,
     /** The value of the units that the shop has got back, or has never sent. */
     unitsBack: 0,
-    /** The voided money, less what the shop has paid in order to make up for it. */
-    notRepaid: 0,
-    /** The voided money, less all that has gone back since beyond the price of its own units, whatever it was for. */
-    voidedNotBack: 0,
-    /** The goodwill that was paid while a void had left money unpaid. Nobody else can tell it from a repayment. */
-    lateGoodwill: 0,
     /** How many chargebacks and voids there have been. */
     corrections: 0,
   },
 };
 
-export const moneyLeft = ({ record }) => TOTAL - record.paid;
+const moneyLeft = ({ record }) => TOTAL - record.paid;
 
-export const unpaid = ({ record }) => Math.max(Math.min(record.agreed, TOTAL) - record.paid, 0);
+const unpaid = ({ record }) => Math.max(Math.min(record.agreed, TOTAL) - record.paid, 0);
 
-/** The three sums, for an office that knows only these `entries`. */
-export function recordedSums(history, entries) {
-  const { record, returnsWithoutRestock } = history;
-  const lost = history.entries.filter((entry) => !entries.includes(entry));
-  const booksInDoubt = lost.filter(({ refund }) => returnsWithoutRestock.includes(refund)).length;
-  return {
-    units: record.unitsBack - booksInDoubt * BOOK_PRICE,
-    money: record.paid,
-    open: Math.min(record.voidedNotBack, moneyLeft(history)),
-  };
+/** The value of the units that the order shows to be back, and the money that has gone back. */
+export function recordedSums({ order, record, returnsWithoutRestock }) {
+  const booksInDoubt = order.refunds.filter(({ id, voided }) => voided && returnsWithoutRestock.includes(id)).length;
+  return { units: record.unitsBack - booksInDoubt * BOOK_PRICE, money: record.paid };
 }
 
 export const hasUnit = ({ order }, index) => order.lines[index].refunded < order.lines[index].quantity;
@@ -78,26 +61,22 @@ export const hasUnit = ({ order }, index) => order.lines[index].refunded < order
 export const book = (restock) => [{ line: BOOK, quantity: 1, restock }];
 const lamp = [{ line: LAMP, quantity: 1, restock: false }];
 
-const timeOf = ({ steps }) => new Date(Date.UTC(2026, 0, 1, steps.length)).toISOString();
-
 /** The history after `step`, which adds `sums` to the record. */
 function next(history, step, order, sums) {
   const record = { ...history.record };
   for (const [name, added] of Object.entries(sums)) record[name] += added;
-  if (!unpaid({ record })) record.lateGoodwill = 0;
   const steps = [...history.steps, step];
   return { ...history, steps, order: { ...order, refunded: String(record.paid) }, record };
 }
 
 /** The history after a refund, or `null` if kassa would refuse it. */
-function refund(history, step, { amount, lines = [], settled = false, id = String(history.steps.length) }, sums = {}) {
-  const { order } = history;
+function refund(history, step, { amount, lines = [], settled = false }, sums = {}) {
+  const [{ order }, id] = [history, String(history.steps.length)];
   if (amount > moneyLeft(history) || (!amount && !lines.length)) return null;
   if (!lines.every((units) => hasUnit(history, units.line))) return null;
   const unshipped = lines === lamp;
   const added = {
     id,
-    time: timeOf(history),
     amount: String(amount),
     external_amount: String(settled ? 0 : amount),
     settled_amount: String(settled ? amount : 0),
@@ -111,10 +90,7 @@ function refund(history, step, { amount, lines = [], settled = false, id = Strin
     lines[0]?.line === index ? { ...it, refunded: it.refunded + 1, cancelled: Number(unshipped) } : it,
   );
   const refunded = { ...order, lines: orderLines, refunds: [...order.refunds, added] };
-  const price = unshipped ? LAMP_PRICE : lines.length * BOOK_PRICE;
-  const voidedNotBack = -Math.min(Math.max(amount - price, 0), history.record.voidedNotBack);
-  const after = next(history, step, refunded, { ...sums, paid: amount, voidedNotBack, corrections: Number(settled) });
-  if (lines.length) after.refundsForUnits = [...history.refundsForUnits, id];
+  const after = next(history, step, refunded, { ...sums, paid: amount, corrections: Number(settled) });
   if (!settled && !unshipped && lines[0]?.restock === false)
     after.returnsWithoutRestock = [...history.returnsWithoutRestock, id];
   return { ...after, last: { kind: settled ? "chargeback" : "refund", before: history } };
@@ -124,37 +100,25 @@ function refund(history, step, { amount, lines = [], settled = false, id = Strin
 function takeBack(history, step, lines, value, fee = 0) {
   const taken = Math.max(history.record.paid - history.record.agreed, 0);
   const amount = Math.min(Math.max(value - fee - taken, 0), moneyLeft(history));
-  return refund(history, step, { amount, lines }, { agreed: value - fee, keptFees: fee, unitsBack: value });
+  return refund(history, step, { amount, lines }, { agreed: value - fee, unitsBack: value });
 }
 
-const goodwill = (history, step, amount, settled) =>
-  refund(history, step, { amount, settled }, { agreed: amount, lateGoodwill: unpaid(history) ? amount : 0 });
+const goodwill = (history, step, amount, settled) => refund(history, step, { amount, settled }, { agreed: amount });
 
-const repay = (history, amount, id) =>
-  refund(history, `${id ? "Refund again" : "repay"} ${amount}`, { amount, id }, { notRepaid: -amount });
-
-function refundAgain(history, index) {
-  const { id, voided } = history.order.refunds[index];
-  const newId = `office-${history.steps.length}-again-${index}`;
-  const after = repay(history, Number(voided.amount), newId);
-  if (!after) return null;
-  if (history.refundsForUnits.includes(id)) after.refundsForUnits = [...history.refundsForUnits, newId];
-  return { ...after, last: { kind: "again", index, before: history } };
-}
+const repay = (history, amount) => refund(history, `repay ${amount}`, { amount });
 
 function voidRefund(history, index) {
-  const { id, amount, external_amount, settled_amount, wallet_amount } = history.order.refunds[index];
+  const { id, amount } = history.order.refunds[index];
   if (amount === "0") return null;
-  const voided = { amount: "0", external_amount: "0", settled_amount: "0", voided: { amount, time: timeOf(history) } };
+  const voided = { amount: "0", external_amount: "0", settled_amount: "0", voided: { amount } };
   const refunds = history.order.refunds.map((it) => (it.id === id ? { ...it, ...voided } : it));
-  const sums = { paid: -Number(amount), notRepaid: Number(amount), voidedNotBack: Number(amount), corrections: 1 };
+  const sums = { paid: -Number(amount), corrections: 1 };
   const after = next(history, `void refund ${index}`, { ...history.order, refunds }, sums);
-  const entries = [...history.entries, { refund: id, external_amount, settled_amount, wallet_amount }];
-  return { ...after, entries, last: { kind: "void", index, before: history } };
+  return { ...after, last: { kind: "void", index, before: history } };
 }
 
-/** Each history that is one step longer. `offersAgain` tells whether the refund with an index has the button Refund again. */
-function successors(history, offersAgain) {
+/** Each history that is one step longer. */
+function successors(history) {
   const settle = (step, amount, lines, sums) => refund(history, step, { amount, lines, settled: true }, sums);
   const [bookBack, lampBack] = [BOOK_PRICE, LAMP_PRICE].map((value) => ({ agreed: value, unitsBack: value }));
   const owed = unpaid(history);
@@ -174,23 +138,14 @@ function successors(history, offersAgain) {
     settle("chargeback that cancels the lamp", LAMP_PRICE, lamp, lampBack),
     repay(history, owed),
     repay(history, Math.floor(owed * 0.4)),
-    owed > 0 &&
-      refund(
-        history,
-        "return that also repays",
-        { amount: BOOK_PRICE + owed, lines: book(true) },
-        { ...bookBack, notRepaid: -owed },
-      ),
-    ...history.order.refunds.flatMap((_, index) => [
-      voidRefund(history, index),
-      offersAgain(history, index) && refundAgain(history, index),
-    ]),
+    owed > 0 && refund(history, "return that also repays", { amount: BOOK_PRICE + owed, lines: book(true) }, bookBack),
+    ...history.order.refunds.map((_, index) => voidRefund(history, index)),
   ].filter(Boolean);
 }
 
 /** `history`, and all that go on from it for up to `steps` more steps. */
-export function* historiesFrom(history, steps, offersAgain) {
+export function* historiesFrom(history, steps) {
   yield history;
   if (!steps) return;
-  for (const longer of successors(history, offersAgain)) yield* historiesFrom(longer, steps - 1, offersAgain);
+  for (const longer of successors(history)) yield* historiesFrom(longer, steps - 1);
 }

@@ -208,17 +208,21 @@ test("a point that may separate thousands is refused, and each spelling on offer
   }
 });
 
-test("a refund and a chargeback refuse such a point too, and record the spelling on offer", async () => {
+test("a refund and a payment refuse such a point too, and record the spelling on offer", async () => {
   const lines = [{ sku: "unnamed", quantity: 1, unit_price: "5000" }];
   const { order } = await sell("unnamed", { currency: undefined, lines, discount: "0", ship: false });
-  for (const action of ["Refund", "Record chargeback"]) {
+  for (const [action, fields] of [
+    ["Refund", {}],
+    ["Record payment", { "What happened": ["withdrawn"] }],
+  ]) {
     await open(order);
     await press(page, action);
-    const [thousands] = await offeredSpellings({ Amount: "1.000" });
+    const [thousands] = await offeredSpellings({ ...fields, Amount: "1.000" });
     await review({ Amount: thousands });
     await confirm();
   }
-  assert.equal((await v1(order)).refunded, "2000");
+  const { refunded, outstanding } = await v1(order);
+  assert.deepEqual([refunded, outstanding], ["1000", "1000"]);
 
   await open((await sell("taxed")).order);
   await press(page, "Refund");

@@ -86,12 +86,6 @@ export async function hasNoWarning() {
   assert.deepEqual(await page.locator("dialog .warn").allTextContents(), []);
 }
 
-/** Units, Money and Open, if the order's page lists them. */
-export async function listedSums(tab = page) {
-  await loaded(tab);
-  return tab.locator("section:has(h2:text('Voided money')) dd").allTextContents();
-}
-
 export const recorded = () => shows(page, "#notice", /./);
 
 export async function act(...steps) {

@@ -37,7 +37,7 @@ async function doEveryAction(name, act) {
 
 test("a view says when it is empty, loading or failed", async () => {
   await open("");
-  for (const text of ["No sales or refunds", "Nothing to pack", "No order is awaiting", "No item is running low"]) await shows(page, ".empty", text);
+  for (const text of ["No sales or refunds", "Nothing to pack", "No order is on hold", "No item is running low"]) await shows(page, ".empty", text);
   await open("items/unknown");
   await shows(page, "h1", "Not found");
   await page.route("**/v1/orders?*", async (route) => {
@@ -189,7 +189,7 @@ test("the office warns of a refunded gift card, an earlier reduction, and the re
   await warns("This also refunds 1 × gift card.");
   await looksRight(page, "office-warnings");
   await press(page, "Back");
-  await shows(page, "dialog .facts", "Money that has gone back, for any reason€3.00");
+  await shows(page, "dialog form", /€3.00 has gone back.*deduct it/);
   await review({ "Units of gift": "0", Amount: "7" });
   await shows(page, "#dialog-title", "refund €7.00?");
   await hasNoWarning();

@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decimal, exact } from "../src/shared/amounts.ts";
-import { refundByRate } from "../src/shared/rates.ts";
-import { act, confirm, controlOf, open, page, prepare, review, shop, useOffice, v1, ZONE } from "./office.js";
-import { press, shows } from "./shop.js";
+import { refundByRate, splitByRate } from "../src/shared/rates.ts";
+import { act, confirm, loaded, open, page, prepare, review, shop, useOffice, v1, ZONE } from "./office.js";
+import { seededRandom } from "./random.js";
+import { looksRight, press, shows } from "./shop.js";
 
 useOffice(["shop", "operate"]);
 
@@ -27,51 +28,52 @@ async function sell(name, terms = {}) {
 }
 
 const describe = (taxes) => taxes.map(({ rate, amount, tax }) => `${amount} with ${tax} at ${rate}`);
+const suggestions = () =>
+  page.locator("dialog [inputmode=decimal]").evaluateAll((fields) => fields.map((field) => field.placeholder));
 const lastRefund = async (order) => describe((await v1(order)).refunds.at(-1).taxes);
 
-/** Voids the newest standing refund. */
-async function voidNewest(kind) {
-  const buttons = page.getByRole("button", { name: `Void ${kind}` });
-  await buttons.first().click();
-  await review({ Reason: "reversed" });
-  await confirm();
-}
-
-test("returns, goodwill, a won chargeback and a failed refund reach the month's report at their rates", async () => {
+test("returns, goodwill, a write-off and a void reach the month's report at their rates", async () => {
   const german = await sell("german", { tax_region: "DE", discount: "39.5" });
   for (const text of ["Tax included, 19 % in €214.20", "€6.30 (7 %)", "Tax region"]) await shows(page, "#view", text);
 
   await press(page, "Refund");
   await page.locator(".picker input").first().fill("1");
-  assert.equal(await controlOf("Rate of tax").isVisible(), false);
+  assert.deepEqual(await suggestions(), ["€107.10", "€0.00", "€0.00"]);
   await review({});
   await shows(page, "dialog", "€107.10 at 19 %, with €17.10 of tax.");
   await confirm();
   await shows(page, ".history", "€107.10 at 19 %, with €17.10 of tax");
 
   await press(page, "Refund");
-  await controlOf("Amount").fill("24.84");
-  assert.equal(await controlOf("Tax in").isVisible(), false);
-  await review({});
+  await review({ "Amount at 19": "10.71", "Amount at 7": "96.31" });
+  await shows(page, "dialog .bad", "Only €96.30 is left at 7 %.");
+  assert.deepEqual(await page.locator("dialog .field span").allTextContents(), [
+    "Amount at 19 % (€107.10 is left)",
+    "Amount at 7 % (€96.30 is left)",
+    "Amount at 0 % (€45.00 is left)",
+    "Refund to",
+    "Reason (optional, no personal data)",
+  ]);
+  await looksRight(page, "office-amounts-by-rate");
+  await page.keyboard.type("9.63");
+  await review({ "Amount at 0": "4.5" });
   await confirm();
   assert.deepEqual(await lastRefund(german), ["10.71 with 1.71 at 19", "9.63 with 0.63 at 7", "4.5 with 0 at 0"]);
+  await shows(page, ".sums", "Tax left at 19 %€15.39Tax left at 7 %€5.67Tax left at 0 %€0.00");
 
-  await press(page, "Record chargeback");
-  await review({ Amount: "86.68", "Rate of tax": ["7"] });
-  await shows(page, "dialog", "Only €86.67 is left to refund at 7 %.");
-  await review({ Amount: "10.70", "Tax in": "5.68" });
-  await shows(page, "dialog", "must include from €0.00 to €5.67 of tax");
-  await review({ "Tax in": "" });
-  await confirm();
+  await v1(`${german}/payments/dispute`, { amount: "-20", via: "provider", reason: "" });
+  await open(german);
+  await act("Write off", { "Amount at 7": "10.70" }, "Write off €10.70?");
   assert.deepEqual(await lastRefund(german), ["10.7 with 0.7 at 7"]);
-  await voidNewest("chargeback");
+  await loaded();
+  await page.getByRole("button", { name: "Void" }).last().click();
+  await review({ Reason: "the money has come" });
+  await confirm();
 
   const french = await sell("french", { tax_region: "FR", tax_included: false, lines: [fee("3.6", "5.5", 10)] });
   await shows(page, "#view", "Tax, 5.5 % on €36.00");
-  await act("Refund", { Amount: "3.79", "Tax in": "0.20" }, "Refund €3.79?");
-  await voidNewest("refund");
-  await act("Refund again", {}, "Refund €3.79?");
-  assert.deepEqual(await lastRefund(french), ["3.79 with 0.2 at 5.5"]);
+  await act("Refund", { Amount: "3.80" }, "Refund €3.80?");
+  assert.deepEqual(await lastRefund(french), ["3.8 with 0.19 at 5.5"]);
 
   process.env.KASSA_TOKEN = shop.tokens.operate;
   const month = new Date().toLocaleDateString("sv", { timeZone: ZONE }).slice(0, 7);
@@ -82,81 +84,35 @@ test("returns, goodwill, a won chargeback and a failed refund reach the month's 
       ["DE", "19", "18.81", "0", "81", "15.39"],
       ["DE", "7", "1.33", "0.7", "81", "5.67"],
       ["DE", "0", "0", "0", "40.5", "0"],
-      ["FR", "5.5", "0.4", "0.2", "32.41", "1.78"],
+      ["FR", "5.5", "0.19", "0", "32.39", "1.79"],
     ],
   );
 });
 
-/** An order whose refund of these `taxes` is voided. `meanwhile` are the taxes of a refund that came after the void. */
-async function withVoidedRefund(name, taxes, meanwhile) {
-  const order = await sell(name);
-  await v1(`${order}/refunds/failed`, { taxes, reason: "" });
-  await v1(`${order}/refunds/failed/void`, { reason: "card closed" }, "POST");
-  if (meanwhile) await v1(`${order}/refunds/other`, { ...meanwhile, reason: "" });
+test("a return after goodwill needs an amount at each of its rates, which a form keeps when it opens again", async () => {
+  const order = await sell("goodwill");
+  await v1(`${order}/refunds/goodwill`, { taxes: [{ rate: "19", amount: "59.5" }], reason: "" });
   await open(order);
-  return order;
-}
-
-test("Refund again takes what fits at the former rate, and splits the rest", async () => {
-  const unit = { lines: [{ line: 1, quantity: 1 }], taxes: [{ rate: "7", amount: "28.8" }] };
-  const order = await withVoidedRefund("used-up", [{ rate: "7", amount: "107" }], unit);
-  await act("Refund again", {}, "Refund €107.00?");
-  assert.deepEqual(await lastRefund(order), ["23.8 with 3.8 at 19", "78.2 with 5.12 at 7", "5 with 0 at 0"]);
-});
-
-test("Refund again keeps the former rates if less is owed", async () => {
-  const former = [
-    { rate: "19", amount: "23.8" },
-    { rate: "0", amount: "10" },
-  ];
-  const order = await withVoidedRefund("less", former, { taxes: [{ rate: "7", amount: "3.8" }], to: "wallet" });
-  await press(page, "Refund again");
-  await review({ Amount: "30.01" });
-  await shows(page, "dialog", "up to €30.00.");
-  await review({ Amount: "16.90" });
+  await prepare("Refund", { "Units of fee-19": "1", "Units of fee-7": "1", "Amount at 19": "59.50" }, "Refund order");
+  await shows(page, "dialog .bad", "Enter the amount");
+  await page.keyboard.type("107\n");
+  await shows(page, "#dialog-title", "Refund €166.50?");
+  await v1(`${order}/refunds/colleague`, { taxes: [{ rate: "0", amount: "50" }], reason: "" });
+  await press(page, "Confirm");
+  await shows(page, "dialog form .bad", "Nothing was recorded");
+  await review({});
   await confirm();
-  assert.deepEqual(await lastRefund(order), ["11.9 with 1.9 at 19", "5 with 0 at 0"]);
+  assert.deepEqual(await lastRefund(order), ["59.5 with 9.5 at 19", "107 with 7 at 7"]);
 });
 
-test("the steps for a low wallet repeat the former taxes", async () => {
-  const customer = "customers/spender";
-  const adjust = (id, delta) => v1(`${customer}/adjustments/${id}`, { delta, currency: "EUR", reason: "" });
-  await v1(customer, {});
-  await adjust("gift", "295");
-  const order = await sell("spender", { wallet_amount: "295" });
-  await v1(`${order}/refunds/failed`, { amount: "40", reason: "" });
-  const { refunds } = await v1(`${order}/refunds/mixed`, { amount: "197.5", reason: "" });
-  await v1(`${order}/refunds/failed/void`, { reason: "card closed" }, "POST");
-  await adjust("spent", "-137.5");
-  await open(order);
-  await press(page, "Void refund");
-  await shows(page, "dialog", "take all of them");
-  const steps = await page.locator("dialog ol li").allTextContents();
-  await page.keyboard.press("Escape");
-
-  await adjust("added", "137.5");
-  await v1(`${order}/refunds/mixed/void`, { reason: "a mistake" }, "POST");
-  await open(order);
-  for (const step of steps.filter((step) => step.startsWith("Press Refund"))) {
-    const [, amount, rate, tax, target] = step.match(/refund €(\S+) at the rate of (\S+) % with €(\S+) of tax (.*)/);
-    const to = target === "to the wallet." ? "wallet" : "payment";
-    await prepare("Refund", { Amount: amount, "Rate of tax": [rate], "Tax in": tax, "Refund to": [to] }, "Refund €");
-    await confirm();
-  }
-  const repeated = (await v1(order)).refunds.flatMap(({ taxes }) => taxes);
-  for (const { rate, ...former } of refunds[1].taxes) {
-    const sumOf = (field) => repeated.reduce((sum, it) => (it.rate === rate ? sum + exact(it[field]) : sum), 0n);
-    assert.deepEqual({ amount: decimal(sumOf("amount")), tax: decimal(sumOf("tax")) }, former);
-  }
-  assert.equal((await v1(customer)).balances.EUR, "137.5");
+test("a typed amount changes only its own rate, and takes no tax from a cheap line's rounded one", async () => {
+  const order = await sell("cheap", { lines: [{ ...fee("0.02", "19"), sku: "pin" }, ...THREE_RATES] });
+  await act("Refund", { "Units of pin": "1", "Units of fee-7": "1", "Amount at 19": "20" }, "Refund €127.00?");
+  assert.deepEqual(await lastRefund(order), ["20 with 3.19 at 19", "107 with 7 at 7"]);
 });
 
 test("the office splits random refunds as kassa does", async () => {
-  let seed = 1;
-  const below = (limit) => {
-    seed = (seed * 48_271) % 2_147_483_647;
-    return seed % limit;
-  };
+  const below = seededRandom();
   for (let number = 0; number < 40; number++) {
     const [currency, coin] = [
       ["JPY", exact("1")],
@@ -167,17 +123,17 @@ test("the office splits random refunds as kassa does", async () => {
     const line = () => fee(coins(1 + below(number % 2 ? 9 : 9_999)), ["19", "7", "5.5", "0"][below(4)], 1 + below(7));
     const purchase = { lines: Array.from({ length: 5 }, line), discount: coins(below(5)), tax_included: !below(2) };
     let order = await v1(`customers/random/orders/${number}`, { ...purchase, currency, payment: "external" });
-    // The first refunds name no amount, since kassa may have no default after one that does.
+    // The refunds of units come first, since kassa may have no default for them after an amount.
     for (let step = 0; step < 5 && order.refunded !== order.total; step++) {
       const left = order.lines.map(({ quantity, refunded }, line) => ({
         line,
         quantity: below(quantity - refunded + 1),
       }));
-      const units = left.filter(({ quantity }) => quantity > 0 && below(2));
+      const units = left.filter(({ quantity }) => step < 3 && quantity > 0 && below(2));
       const coinsLeft = Number((exact(order.total) - exact(order.refunded)) / coin);
-      const amount = step < 2 ? undefined : coins(1 + below(coinsLeft));
+      const amount = step < 3 ? undefined : coins(1 + below(coinsLeft));
       if (!amount && !units.length) continue;
-      const expected = refundByRate(order, units, amount && exact(amount));
+      const expected = amount ? splitByRate(order, exact(amount)) : refundByRate(order, units);
       const request = { lines: units.length ? units : undefined, amount, reason: "" };
       order = await v1(`orders/${order.ref}/refunds/${step}`, request);
       const parts = expected.map(({ rate, amount, tax }) => ({ rate, amount: decimal(amount), tax: decimal(tax) }));

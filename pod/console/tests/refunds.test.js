@@ -59,10 +59,24 @@ test("at level 3, parcels are packed newest first, and nothing of level 4 is off
   await shows(page, "h1", "Order older");
   for (const button of ["Ship", "Review", "Confirm"]) await press(page, button);
   await shows(page, ".history", "Shipped 1 unit");
-  assert.deepEqual(await page.locator("#view button").allTextContents(), ["Refund"]);
+  assert.deepEqual(await page.locator("#view button").allTextContents(), ["Refund", "Record payment", "Write off"]);
   await page.locator("#view tbody a").click();
   await shows(page, "tbody", "Opening stock");
   assert.deepEqual(await page.locator("#view :is(button, h2)").allTextContents(), ["Receive", "Count", "Change price", "Take off sale", "Stock", "Statement"]);
+});
+
+test("below level 7, payments, write-offs, failures and the list of open amounts say what they need", async () => {
+  const { ref } = await v1("customers/taxed/orders/early", { lines: [{ sku: "taxed", quantity: 2 }], payment: "external" });
+  await v1(`orders/${ref}/refunds/one`, { amount: "1", reason: "" });
+  const need = "This needs cluster level 7, and the cluster is at level 3.";
+  await page.goto(`${POD}/office#/orders?show=debts`);
+  await shows(page, "#view .bad", need);
+  await page.goto(`${POD}/office#/orders/${ref}`);
+  for (const button of ["Record payment", "Write off", "Refund failed"]) {
+    await press(page, button);
+    await shows(page, "dialog[open] .bad", need);
+    await press(page, "Close");
+  }
 });
 
 // The office names the tax in its request, so the wrong defaults of level 3 never apply.
@@ -85,4 +99,4 @@ for (const level of [3, 4]) {
   });
 }
 
-test("a page that was open during the upgrade offers corrections", () => page.getByRole("button", { name: "Void refund" }).first().waitFor());
+test("a page that was open during the upgrade offers corrections", () => page.getByRole("button", { name: "Void" }).first().waitFor());

@@ -1,4 +1,5 @@
-// What the office says about voided money, on orders of a real cluster. histories.test.js has the same rules for all short histories.
+// What the office says about voids, and about chargebacks that are stored as refunds. histories.test.js checks the warnings of paying
+// twice in all short histories.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +8,6 @@ import {
   confirm,
   controlOf,
   hasNoWarning,
-  listedSums,
   loaded,
   OFFICE,
   open,
@@ -62,11 +62,6 @@ async function winAfterReturn(name) {
   return order;
 }
 
-const hideEntries = (customer) =>
-  page.route(`**/${customer}/entries?*`, (route) =>
-    route.fulfill({ json: { data: [], cursor: null, has_more: false, truncated: true } }),
-  );
-
 test("a return after a chargeback warns with both sums, unless the chargeback is deducted", async () => {
   const lines = [
     { sku: "book", quantity: 1, unit_price: "21.40" },
@@ -78,12 +73,12 @@ test("a return after a chargeback warns with both sums, unless the chargeback is
   await controlOf("Units of book").fill("1");
   await hasNoWarning();
   await controlOf("Amount").fill("21.40");
-  assert.match(await warnings(), /€42.80 goes back in all.*come to €21.40/);
-  await shows(page, "dialog", /€21.40 has gone back beyond.*deduct it/);
+  assert.match(await warnings(), /€42.80 is refunded in all.*come to €21.40/);
+  await shows(page, "dialog", /€21.40 has gone back.*deduct it/);
   await looksRight(page, "office-paid-twice");
   await review({});
   await shows(page, "#dialog-title", "Refund €21.40?");
-  assert.match(await warnings(), /€42.80 goes back in all.*come to €21.40/);
+  assert.match(await warnings(), /€42.80 is refunded in all.*come to €21.40/);
   await press(page, "Back");
   await review({ Amount: "0" });
   await hasNoWarning();
@@ -97,43 +92,18 @@ test("a return after a chargeback warns with both sums, unless the chargeback is
   assert.doesNotMatch(await page.locator("dialog").textContent(), /deduct/);
 });
 
-test("Refund again warns if the units of its refund are paid for otherwise, also the second time", async () => {
-  const { order } = await sellFour("doubled", {
-    dispute: { amount: "25", settled: true },
-    return: { lines: units(1), amount: "25" },
-  });
-  for (let round = 0; round < 2; round++) {
-    await voidRefund(order, (await v1(order)).refunds.at(-1).id);
-    await open(order);
-    await prepare("Refund again", {}, "Refund €25.00?");
-    assert.match(await warnings(), /€50.00 goes back in all.*come to €25.00/);
-    await confirm();
-  }
-
-  // Goodwill is above the units' value on purpose.
-  const generous = await sellFour("generous", { goodwill: { amount: "25" } });
-  await voidRefund(generous.order, "goodwill");
-  await open(generous.order);
-  await prepare("Refund again", {}, "Refund €25.00?");
-  assert.doesNotMatch(await warnings(), /twice/);
-});
-
-test("after a won dispute, the form says how to pay an amount, and warns if that amount is paid again", async () => {
+test("after a won dispute, an amount for the returned units gets a warning only the second time", async () => {
   await winAfterReturn("above");
-  await prepare("Refund", { Amount: "50.01" }, "Refund €50.01?");
-  assert.match(await warnings(), /€50.01 is more than the €50.00 of voided money/);
-  await press(page, "Back");
-  await shows(page, "dialog form", /not gone back since€50.00These sums overlap.*enter it and choose no units/);
-  await looksRight(page, "office-sums-in-form");
-  await review({ Amount: "50" });
+  assert.deepEqual(await texts("section:has(h2:text('Lines')) td small"), ["2 returned"]);
+  await prepare("Refund", { Amount: "50" }, "Refund €50.00?");
   await hasNoWarning();
   await confirm();
   await prepare("Refund", { Amount: "50" }, "Refund €50.00?");
-  assert.match(await warnings(), /has voided money.*€100.00 goes back in all.*come to €50.00/);
+  assert.match(await warnings(), /€100.00 is refunded in all.*come to €50.00/);
   await looksRight(page, "office-paid-again");
 });
 
-test("an amount for a unit that a chargeback names gets a warning, unlike plain goodwill and a further chargeback", async () => {
+test("an amount for a unit that a chargeback names gets a warning, unlike plain goodwill", async () => {
   const { order } = await sellFour("lamp", { goodwill: { amount: "5" } });
   await open(order);
   await prepare("Refund", { Amount: "25" }, "Refund €25.00?");
@@ -141,36 +111,7 @@ test("an amount for a unit that a chargeback names gets a warning, unlike plain 
   await v1(`${order}/refunds/dispute`, { lines: units(1), amount: "25", settled: true, reason: "fraud" });
   await open(order);
   await prepare("Refund", { Amount: "25" }, "Refund €25.00?");
-  assert.match(await warnings(), /has a chargeback.*€55.00 goes back in all.*come to €0.00/);
-  await open(order);
-  await prepare("Record chargeback", { Amount: "10" }, "Record a chargeback of €10.00?");
-  await hasNoWarning();
-});
-
-test("a voided return gets its three sums, and no verdict on the page or in any form", async () => {
-  const { order } = await sellFour("mistaken", { return: { lines: units(1, true) }, goodwill: { amount: "5" } });
-  const hasNoVerdict = async () =>
-    assert.doesNotMatch(await page.locator("body").innerHTML(), /\bowe[sd]?\b|\bdebt|\bworth\b/i);
-  await open(order);
-  await page.getByRole("button", { name: "Void refund" }).first().click();
-  await review({ Reason: "entered by mistake" });
-  assert.match(await warnings(), /After this void, €5.00 has gone back in all.*come to €25.00/);
-  await hasNoVerdict();
-  await confirm();
-  assert.deepEqual(await listedSums(), ["€25.00", "€5.00", "€25.00"]);
-  assert.deepEqual(await texts(".badge.warn"), ["Money was voided"]);
-  assert.match(await notes(), /^These sums overlap.*compare the first two sums, and read the order's history.$/);
-  assert.doesNotMatch(await page.locator("#view").textContent(), /€20.00|To pay|nothing to pay/);
-  await looksRight(page, "office-voided-money");
-  await page.setViewportSize({ width: 390, height: 900 });
-  await looksRight(page, "office-voided-money-390");
-  for (const action of ["Refund", "Refund again", "Record chargeback"]) {
-    await press(page, action);
-    await page.locator("dialog form").waitFor();
-    await hasNoVerdict();
-    assert.equal(/To pay/.test(await page.locator("dialog").textContent()), action === "Refund");
-    await press(page, "Close");
-  }
+  assert.match(await warnings(), /€55.00 is refunded in all.*come to €0.00/);
 });
 
 test("the void of a return names the units that stay on sale, and counting them mends the stock", async () => {
@@ -184,7 +125,7 @@ test("the void of a return names the units that stay on sale, and counting them 
   const { order, item } = await sellFour("phantom", { return: { lines: returned } }, { lines });
   const availableAtLeeds = async () => (await v1(item)).locations.Leeds.available;
   await open(order);
-  await prepare("Void refund", { Reason: "the wrong order" }, "Void the refund");
+  await prepare("Void", { Reason: "the wrong order" }, "Void the refund");
   assert.match(
     await warnings(),
     /stay on sale after the void: 1\s×\sphantom from Leeds\. If they never came back.*Count/,
@@ -228,14 +169,9 @@ test("a void says nothing of stock if nothing was restocked, and does not expect
     ],
   ]) {
     await open((await sellFour(name, { refund }, { ship })).order);
-    await prepare("Void refund", { Reason: "failed" }, "Void the refund");
+    await prepare("Void", { Reason: "failed" }, "Void the refund");
     assert.equal((await warnings()).match(/stay on sale after the void: ([^,]*)/)?.[1], expected);
   }
-});
-
-test("units that came back for nothing are called returned, and not refunded", async () => {
-  await winAfterReturn("worded");
-  assert.deepEqual(await texts("section:has(h2:text('Lines')) td small"), ["2 returned"]);
 });
 
 /** Two units came back for nothing after a chargeback of the whole order, and two are still to pack. */
@@ -246,7 +182,7 @@ async function disputeWithParcel(name) {
   return order;
 }
 
-test("paying voided money twice gets its warning, and cancels the parcel only if the user says so", async () => {
+test("paying for units twice after a void gets its warning, and cancels the parcel only if the user says so", async () => {
   const order = await disputeWithParcel("parcel");
   await voidRefund(order, "dispute", "won");
   await open(order);
@@ -257,7 +193,7 @@ test("paying voided money twice gets its warning, and cancels the parcel only if
   await looksRight(page, "office-parcel-stays");
   await review({});
   await shows(page, "#dialog-title", /^Refund €50.00\?/);
-  assert.match(await warnings(), /€100.00 goes back in all.*come to €50.00.*stays on the list to pack/);
+  assert.match(await warnings(), /€100.00 is refunded in all.*come to €50.00.*stays on the list to pack/);
   await press(page, "Back");
   await review({ "Also cancel": true });
   await confirm();
@@ -275,120 +211,25 @@ test("a form that opens again after a colleague's void does not keep the tick th
   assert.equal(await controlOf("Also cancel").isChecked(), false);
 });
 
-test("voided money that goes back in parts shrinks, until its sums and its badge go", async () => {
-  await winAfterReturn("parts");
-  assert.deepEqual(await listedSums(), ["€50.00", "€0.00", "€50.00"]);
-  await act("Refund", { Amount: "20", Reason: "the first part" }, "Refund €20.00?");
-  assert.deepEqual(await listedSums(), ["€50.00", "€20.00", "€30.00"]);
-  await act("Refund", { Amount: "30" }, "Refund €30.00?");
-  assert.deepEqual(await listedSums(), []);
-  assert.deepEqual(await texts(".badge.warn"), []);
-  assert.deepEqual(await texts("section:has(h2:text('Voided money')) td.number"), [
-    "€50.00",
-    "",
-    "",
-    "€20.00",
-    "",
-    "€30.00",
-  ]);
-  await shows(page, "#view tr", /^Voided a chargeback without unitswon/);
-  await shows(page, "#view tr", /^Refund without unitsthe first part/);
-  await looksRight(page, "office-void-repaid");
-});
-
-test("money that Refund again has paid does not come back with another void", async () => {
-  const { order } = await sellFour("again", { return: { lines: units(2) }, dispute: { amount: "10", settled: true } });
-  await voidRefund(order, "return");
-  await open(order);
-  await act("Refund again", {}, "Refund €50.00?");
-  assert.deepEqual(await listedSums(), []);
-  await voidRefund(order, "dispute", "won");
-  await open(order);
-  assert.deepEqual(await listedSums(), ["€50.00", "€50.00", "€10.00"]);
-});
-
-test("money that was repaid does not come back when an unrelated refund is voided", async () => {
-  const order = await winAfterReturn("unrelated");
-  await v1(`${order}/refunds/debt`, { amount: "50", reason: "agreed" });
-  await v1(`${order}/refunds/goodwill`, { amount: "5", reason: "late" });
-  await open(order);
-  await page.getByRole("button", { name: "Void refund" }).last().click();
-  await review({ Reason: "failed" });
-  assert.doesNotMatch(await warnings(), /After this void/);
-  await confirm();
-  assert.deepEqual(await listedSums(), ["€50.00", "€50.00", "€5.00"]);
-});
-
 test("of the units that a won dispute names, only the restocked ones count", async () => {
   const lines = [0, 1].map(() => ({ sku: "kept", quantity: 2, unit_price: "25" }));
   const named = [0, 1].map((line) => ({ line, quantity: 2 - line, restock: line === 1 }));
   const { order } = await sellFour("kept", { dispute: { lines: named, amount: "75", settled: true } }, { lines });
   await voidRefund(order, "dispute", "won");
   await open(order);
-  assert.deepEqual(await listedSums(), ["€25.00", "€0.00", "€75.00"]);
   assert.deepEqual(await texts("section:has(h2:text('Lines')) td small"), [
-    "2 named in a voided chargeback",
-    "1 returned (chargeback voided)",
+    "2 named in a voided refund",
+    "1 returned (refund voided)",
   ]);
   await looksRight(page, "office-kept-goods");
+  await prepare("Refund", { Amount: "25.01" }, "Refund €25.01?");
+  assert.match(await warnings(), /come to €25.00/);
 });
 
-test("a return without restock counts only while the office can tell that it was no chargeback", async () => {
-  const { order, customer } = await sellFour("unknown", { return: { lines: units(1) } });
-  await voidRefund(order, "return");
+test("a form calls a chargeback so after a colleague's void", async () => {
+  const { order } = await sellFour("named", { dispute: { amount: "10", settled: true } });
   await open(order);
-  assert.deepEqual(await listedSums(), ["€25.00", "€0.00", "€25.00"]);
-  await hideEntries(customer);
-  await open(order);
-  assert.deepEqual(await listedSums(), ["€0.00", "€0.00", "€25.00"]);
-});
-
-test("Refund again is offered while the open money covers it, and begins with the voided refund's destination", async () => {
-  const { order, customer } = await sellFour("target", {
-    credit: { amount: "30", to: "wallet" },
-    card: { amount: "10" },
-  });
-  for (const id of ["credit", "card"]) await voidRefund(order, id);
-  const destinationOf = async (index) => {
-    await open(order);
-    await page.getByRole("button", { name: "Refund again" }).nth(index).click();
-    return controlOf("Refund to").evaluate((choice) => choice.selectedOptions[0].text);
-  };
-  assert.deepEqual(
-    [await destinationOf(0), await destinationOf(1)],
-    ["The wallet, as store credit", "The way it was paid"],
-  );
-
-  await v1(`${order}/refunds/part`, { amount: "11", reason: "agreed" });
-  await open(order);
-  await act("Refund again", {}, "Refund €10.00?");
-  await loaded();
-  assert.deepEqual(await texts(".history button"), ["Void refund", "Void refund"]);
-
-  // The office's mark tells that this refund was no chargeback, but not where it went.
-  await voidRefund(order, (await v1(order)).refunds.at(-1).id);
-  await hideEntries(customer);
-  assert.equal(await destinationOf(0), "Choose …");
-  await review({});
-  await shows(page, "#dialog-title", "Refund the voided €10.00 again");
-  await review({ "Refund to": ["wallet"] });
-  await confirm();
-  assert.deepEqual((await v1(customer)).balances, { EUR: "10" });
-});
-
-test("a chargeback is called so, and a cancellation for nothing says that units were cancelled", async () => {
-  const { order } = await sellFour("named", {}, { ship: true });
-  await open(order);
-  await act("Record chargeback", { Amount: "100" }, "Record a chargeback of €100.00?");
-  await shows(page, "#notice", "Recorded a chargeback of €100.00.");
-  await act("Cancel", { Units: "1", Amount: "0" }, "Cancel 1 unit");
-  await shows(page, "#notice", "Cancelled 1 unit, without a refund.");
-  await act("Void chargeback", { Reason: "won" }, "Void the chargeback of €100.00?");
-  await shows(page, "#notice", "Voided the chargeback of €100.00.");
-
-  await v1(`${order}/refunds/second`, { amount: "10", settled: true, reason: "fraud" });
-  await open(order);
-  await voidRefund(order, "second", "won");
+  await voidRefund(order, "dispute", "won");
   await press(page, "Refund");
   await shows(page, "dialog .warn", "A chargeback of €10.00 was voided.");
 });
@@ -448,118 +289,9 @@ test("a chargeback that blocks Void shipment is not said to have returned its un
   assert.doesNotMatch(await page.locator("dialog").textContent(), /returned/);
 });
 
-/** An order of 100, half of it paid from the wallet. The customer spends `spent` of what the `refunds` put back there. */
-async function spendRefund(name, refunds, spent, terms) {
-  await v1(`customers/${name}`, {});
-  await v1(`customers/${name}/adjustments/gift`, { delta: "50", currency: "EUR", reason: "gift" });
-  const sold = await sellFour(name, refunds, { wallet_amount: "50", ...terms });
-  const lines = [{ sku: "tea", quantity: 1, unit_price: spent, stock: false }];
-  await v1(`${sold.customer}/orders/tea`, { currency: "EUR", lines, payment: "wallet" });
-  return sold;
-}
-
-test("the steps for a wallet that is too low for a void leave the customer with one refund", async () => {
-  const { order, customer } = await spendRefund("spender", { all: { lines: units(4, true) } }, "30");
-  await open(order);
-  await prepare("Void refund", { Reason: "the card is closed" }, "?");
-  await press(page, "Confirm");
-  await shows(page, "dialog .bad", /^Nothing was recorded. The customer's wallet has too little money for this.$/);
-  assert.match(
-    await warnings(),
-    /takes €50.00 out of the wallet, which has only €20.00.*has spent the missing €30.00.*is a gift/,
-  );
-  assert.deepEqual(await texts("dialog ol li"), [
-    "Add €30.00 with Adjust wallet, on the customer's page.",
-    "Void this refund.",
-    "Press Refund again, and let €50.00 go to the wallet as before.",
-    "Take the €30.00 out again with Adjust wallet.",
-  ]);
-  await looksRight(page, "office-low-wallet");
-
-  await open(customer);
-  await act("Adjust wallet", { Amount: "30", Reason: "for a void" }, "Add €30.00");
-  await open(order);
-  await press(page, "Void refund");
-  await page.locator("dialog form").waitFor();
-  assert.doesNotMatch(await page.locator("dialog").textContent(), /gift/);
-  await review({ Reason: "the card is closed" });
-  await confirm();
-  await prepare("Refund again", {}, "Refund €100.00?");
-  await shows(page, ".effects", "€50.00 goes to the customer's wallet");
-  assert.doesNotMatch(await warnings(), /The voided refund gave/);
-  await confirm();
-  await open(customer);
-  await act("Adjust wallet", { Change: ["take"], Amount: "30", Reason: "after a void" }, "Take €30.00");
-  const { refunded, refunds } = await v1(order);
-  assert.deepEqual(
-    [refunded, refunds.at(-1).external_amount, (await v1(customer)).balances],
-    ["100", "50", { EUR: "20" }],
-  );
-});
-
-test("after another void, the steps repeat the refund in two parts, and leave the wallet and the tax as they were", async () => {
-  const lines = [{ sku: "shifted", quantity: 4, unit_price: "20", tax: "20" }];
-  const refunds = { first: { amount: "40" }, second: { amount: "30", tax: "1" } };
-  const { order, customer } = await spendRefund("shifted", refunds, "15", { lines });
-  await voidRefund(order, "first");
-  const before = (await v1(customer)).balances;
-  await open(order);
-  await press(page, "Void refund");
-  await shows(page, "dialog .warn", "has spent the missing €15.00, so money that you add to the wallet is a gift.");
-  assert.deepEqual(await texts("dialog ol li"), [
-    "Add €15.00 with Adjust wallet, on the customer's page.",
-    "Void this refund.",
-    "Press Refund, choose no units, and refund €20.00 with €0.66 of tax to the wallet.",
-    "Press Refund, choose no units, and refund €10.00 with €0.34 of tax the way it was paid.",
-    "Take the €15.00 out again with Adjust wallet.",
-  ]);
-  await shows(page, "dialog p", /Do not use Refund again.*Another void.*the wallet would get less than €20.00/);
-  await looksRight(page, "office-low-wallet-in-parts");
-
-  await open(customer);
-  await act("Adjust wallet", { Amount: "15", Reason: "for a void" }, "Add €15.00");
-  await open(order);
-  await act("Void refund", { Reason: "the card is closed" }, "Void the refund of €30.00?");
-  await act("Refund", { Amount: "20", Tax: "0.66", "Refund to": ["wallet"] }, "Refund €20.00?");
-  await act("Refund", { Amount: "10", Tax: "0.34", "Refund to": ["payment"] }, "Refund €10.00?");
-  await open(customer);
-  await act("Adjust wallet", { Change: ["take"], Amount: "15", Reason: "after a void" }, "Take €15.00");
-  assert.deepEqual((await v1(customer)).balances, before);
-  const repeats = (await v1(order)).refunds.slice(2);
-  assert.deepEqual(
-    repeats.map(({ wallet_amount, external_amount, tax }) => [wallet_amount, external_amount, tax]),
-    [
-      ["20", "0", "0.66"],
-      ["0", "10", "0.34"],
-    ],
-  );
-});
-
-test("Refund again warns if the wallet would get another part than before, and says how to give it the same", async () => {
-  const lines = [{ sku: "slipped", quantity: 4, unit_price: "20", tax: "20" }];
-  const refunds = { first: { amount: "40" }, second: { amount: "30", tax: "1" } };
-  const { order, customer } = await spendRefund("slipped", refunds, "15", { lines });
-  await voidRefund(order, "first");
-  await v1(`${customer}/adjustments/for-a-void`, { delta: "15", currency: "EUR", reason: "for a void" });
-  await voidRefund(order, "second");
-  await open(order);
-  await loaded();
-  await page.locator("li", { hasText: "€30.00" }).getByRole("button", { name: "Refund again" }).click();
-  await review({});
-  await shows(page, "#dialog-title", "Refund €30.00?");
-  assert.match(
-    await warnings(),
-    /gave €20.00 to the wallet, and this one gives it €0.00.*do not confirm.*€20.00 with €0.66 of tax to the wallet.*€10.00 with €0.34/,
-  );
-  await looksRight(page, "office-other-wallet-part");
-  await press(page, "Back");
-  await review({ "Refund to": ["wallet"] });
-  await shows(page, "dialog .warn", /gave €20.00 to the wallet, and this one gives it €30.00.$/);
-  await page.keyboard.press("Escape");
-});
-
-test("a token that cannot refund is told of voided money and of a full refund, but of no button", async () => {
-  const won = await winAfterReturn("packed");
+test("a token that cannot refund is told of a debt and of a full refund, but of no button", async () => {
+  const { order } = await sellFour("packed", { return: { lines: units(2) } });
+  await v1(`${order}/refunds/return/fail`, { reason: "the card is closed" }, "POST");
   const { ref } = await sellFour("free", { all: { amount: "100" } }, { ship: true });
   await open(`slips/${ref}`);
   assert.match(await notes(), /Cancel its units/);
@@ -567,8 +299,9 @@ test("a token that cannot refund is told of voided money and of a full refund, b
     const tab = await shop.visit(OFFICE, SHOP);
     await signIn(tab, shop.tokens[right]);
     await tab.locator("#sign-out").waitFor();
-    await open(won, tab);
-    assert.deepEqual(await listedSums(tab), ["€50.00", "€0.00", "€50.00"]);
+    await open(order, tab);
+    await shows(tab, ".badge", "You owe the customer €50.00");
+    assert.doesNotMatch(await tab.locator("#view").textContent(), /Record payment/);
     assert.equal(/use Receive/.test(await tab.locator("#view").textContent()), right === "warehouse");
     await open(`slips/${ref}`, tab);
     assert.match(await notes(tab), /Ask a colleague to cancel its units/);

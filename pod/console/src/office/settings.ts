@@ -16,9 +16,19 @@ export const hasLevel4 = () => settings.level >= 4;
 /** At level 5, a shipment whose tracking number is empty can get a real one. */
 export const hasLevel5 = () => settings.level >= 5;
 
+/** Level 7 has invoices, payments and failed refunds. */
+export const hasLevel7 = () => settings.level >= 7;
+
+/** Lets a form or a list say that it needs level 7, before the user fills anything in. */
+export async function requireLevel7(): Promise<void> {
+  await learnSettings();
+  if (!hasLevel7())
+    throw new Error(`This needs cluster level 7, and the cluster is at level ${settings.level}. Ask the person who runs kassa to upgrade it.`);
+}
+
 /** Asks again for each view until the cluster is upgraded. */
 export async function learnSettings() {
-  if (hasLevel5()) return;
+  if (hasLevel7()) return;
   settings = await kassa().request<Settings>("GET", "/office/settings");
 }
 

@@ -4,6 +4,8 @@
 import type {
   Item,
   ItemSettings,
+  NewFailure,
+  NewPayment,
   NewRefund,
   NewShipment,
   NewVoid,
@@ -19,7 +21,16 @@ export interface Write {
   id: string;
   method: "PUT" | "POST";
   path: string;
-  body: ItemSettings | NewRefund | NewShipment | NewVoid | StockAdjustment | Tracking | WalletAdjustment;
+  body:
+    | ItemSettings
+    | NewFailure
+    | NewPayment
+    | NewRefund
+    | NewShipment
+    | NewVoid
+    | StockAdjustment
+    | Tracking
+    | WalletAdjustment;
   /** The order, item or customer, which every message about the write names. */
   subject: string;
   /** The question that the user confirms, and its consequences. */
@@ -35,6 +46,8 @@ export interface Write {
   balance?: string;
   /** The write is not sent if this order has changed since the user saw it. */
   ifOrder?: { path: string; version: number };
+  /** The user cannot send the write anyway if its order has changed. */
+  keepsVersion?: boolean;
   /** The write is a count, which holds while its location has so many units on hand. */
   ifOnHand?: { path: string; location: string; units: number };
   /** The write replaces an item's `prices`, provided that they are still these. */

@@ -94,11 +94,11 @@ function adjusted({ done, balance }: Write, { account, currency, ...entry }: Ent
 
 const read = <T>(path: string) => kassa().request<T>("GET", `/v1/${path}`, { retryMs: WRITE_FOR_MS });
 
-async function checkOrder({ id, ifOrder }: Write, isRepeat: boolean) {
+async function checkOrder({ id, ifOrder, keepsVersion }: Write, isRepeat: boolean) {
   if (!ifOrder) return;
-  const { version, refunds, shipments, voided_shipments = [] } = await read<Order>(ifOrder.path);
-  if (version === ifOrder.version || [...refunds, ...shipments, ...voided_shipments].some((recorded) => recorded.id === id)) return;
-  throw isRepeat ? new OrderChanged(version) : new Outdated();
+  const { version, refunds, shipments, voided_shipments = [], payments = [] } = await read<Order>(ifOrder.path);
+  if (version === ifOrder.version || [...refunds, ...shipments, ...voided_shipments, ...payments].some((recorded) => recorded.id === id)) return;
+  throw isRepeat && !keepsVersion ? new OrderChanged(version) : new Outdated();
 }
 
 /** Every sale raises an item's version. So `attempt` is repeated until kassa takes its version. */

@@ -3,8 +3,9 @@
 import type { Entry } from "kassa-client";
 import { count } from "../dom.ts";
 import { isolate } from "../text.ts";
-import { money } from "./amounts.ts";
+import { exact, money } from "./amounts.ts";
 import { paymentParts } from "./order.ts";
+import { describePayment } from "./payment.ts";
 import { describeParts, describeVoidedParts, isAboveZero, SETTLED } from "./refund.ts";
 import { present } from "./wording.ts";
 
@@ -25,6 +26,8 @@ const KINDS: Record<string, string> = {
   "order.credited": "Refund",
   "order.refund_settled": SETTLED,
   "order.refund_voided": "Refund voided",
+  "order.refund_failed": "Refund failed",
+  "order.payment_recorded": "Payment",
   "cart.prepaid": "Cart prepaid",
   "cart.paid": "Cart paid",
   "cart.cancelled": "Cart cancelled",
@@ -51,7 +54,13 @@ const STATES: Record<string, string> = {
   "order.expired": "expired",
 };
 
-export function entryTitle({ kind, settled_amount }: Entry) {
+/** The part of a sale's total that is left unpaid. */
+const invoicedPart = ({ kind, outstanding_delta }: Entry): bigint =>
+  kind === "order.paid" ? exact(outstanding_delta ?? "0") : 0n;
+
+export function entryTitle(entry: Entry) {
+  const { kind, settled_amount } = entry;
+  if (invoicedPart(entry)) return "Order invoiced";
   return kind === "order.refund_voided" && isAboveZero(settled_amount) ? `${SETTLED} voided` : (KINDS[kind] ?? kind);
 }
 
@@ -75,22 +84,23 @@ export function entryDetails(entry: Entry) {
 }
 
 function partsOfAmount(entry: Entry) {
-  const { kind, currency, external_amount, wallet_amount } = entry;
+  const { kind, currency, external_amount, wallet_amount, via } = entry;
   if (kind === "cart.paid") return present(entry.delta === "0" && isAboveZero(entry.amount) && "Prepaid");
   if (!external_amount || !wallet_amount) return [];
+  if (via) return [describePayment({ amount: entry.currency_amount ?? entry.amount!, via }, currency)];
+  if (kind === "order.refund_failed") return [`${money(external_amount, currency)} has not reached the card`];
   if (kind === "order.refund_voided") return describeVoidedParts(entry, currency);
   if (entry.refund) return describeParts(entry, currency, false);
   const state = STATES[kind];
-  return state
-    ? paymentParts(state, { external_amount, wallet_amount }, currency).map(([name, amount]) => `${name}: ${amount}`)
-    : [];
+  const parts = state ? paymentParts(state, { external_amount, wallet_amount }, invoicedPart(entry), currency) : [];
+  return parts.map(([name, amount]) => `${name}: ${amount}`);
 }
 
 /** An entry without any money, such as the release of an id that was never placed, says nothing about the shop's currency. */
 const hasMoney = ({ currency, amount, delta, balance }: Entry) =>
   !!currency || [amount, delta, balance].some(isAboveZero);
 
-/** The total of an order or a cart, or the sum that is refunded or voided. A shipment moves no money. */
+/** The total of an order or a cart, or the sum that is refunded, voided or paid. A shipment moves no money. */
 export function entryAmount({ kind, order, shipment, amount, currency, currency_amount }: Entry) {
   const wasNeverPlaced = kind === "order.released" && order?.version === 1;
   return amount && !shipment && !wasNeverPlaced ? money(currency_amount ?? amount, currency) : "";

@@ -1,12 +1,14 @@
 // What has happened to an order and who did it.
 
-import type { Entry, Order, OrderLine, Page, Refund, Shipment, VoidedShipment } from "kassa-client";
+import type { Entry, Order, OrderLine, OrderPayment, Page, Refund, Shipment, VoidedShipment } from "kassa-client";
 import { isolate } from "../text.ts";
-import { money } from "./amounts.ts";
+import { decimal, money } from "./amounts.ts";
+import { failedPart, offsetOf, paymentsOf } from "./debts.ts";
 import { describeRate } from "./order.ts";
+import { describePayment } from "./payment.ts";
 import type { LineUnits } from "./pricing.ts";
 import { hasRates, toParts } from "./rates.ts";
-import { describeParts, describeVoidedParts, partsOf, SETTLED, wasSettled } from "./refund.ts";
+import { describeParts, describeVoidedParts, type Kind, kindOf, type Parts, SETTLED } from "./refund.ts";
 import { nameUnits, present, unitCount } from "./wording.ts";
 
 /** How far back the customer's statement is searched. */
@@ -20,7 +22,7 @@ export interface Step {
   units?: string[];
   details?: string[];
   isVoided?: boolean;
-  /** The shipment or the refund whose last step this is. A voided shipment is not named. */
+  /** The shipment or the refund that this step has made, unless it is voided. */
   shipment?: Shipment;
   refund?: Refund;
 }
@@ -57,13 +59,15 @@ export const missingSteps = (order: Order, entries: Entry[]) =>
 /** Oldest first. */
 export function stepsOf(order: Order, entries: Entry[], style: Style) {
   const wasPaidAtOnce = order.paid_at === order.created_at;
+  const sale = order.payment === "invoice" ? "Placed and invoiced" : "Placed and paid";
   const name = (lines: LineUnits[], most?: number) => nameUnits(order, lines, style.itemName, most);
   const steps = present<Step>(
-    { time: order.created_at, title: !order.payment ? "Released" : wasPaidAtOnce ? "Placed and paid" : "Placed" },
+    { time: order.created_at, title: !order.payment ? "Released" : wasPaidAtOnce ? sale : "Placed" },
     !wasPaidAtOnce && order.paid_at && { time: order.paid_at, title: "Paid" },
     ...(order.voided_shipments ?? []).flatMap((shipment) => voidedShipmentSteps(shipment, entries, name)),
     ...order.shipments.map((shipment) => ({ ...shipmentStep(shipment, entries, name), shipment })),
     ...order.refunds.flatMap((refund) => refundSteps(order, refund, entries, name)),
+    ...paymentsOf(order).map((payment) => paymentStep(order, payment, entries)),
     ...entries.map((entry) => entryStep(order, entry, style)),
   );
   return steps.sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
@@ -92,47 +96,74 @@ const voidedShipmentSteps = ({ voided, ...shipment }: VoidedShipment, entries: E
   },
 ];
 
-/** The titles of a refund and of its void. */
-function refundTitles(settled: boolean | undefined, amount: string): [string, string] {
-  if (settled === undefined)
-    return [`Refund or chargeback of ${amount}`, `Voided the refund or chargeback of ${amount}`];
-  if (settled) return [`${SETTLED} of ${amount}`, `Voided the ${SETTLED.toLowerCase()} of ${amount}`];
-  return [`Refunded ${amount}`, `Voided the refund of ${amount}`];
-}
+const paymentStep = (order: Order, payment: OrderPayment, entries: Entry[]): Step => ({
+  time: payment.time,
+  title: describePayment(payment, order.currency),
+  actor: entries.find((entry) => entry.payment === payment.id)?.actor,
+  details: present(
+    payment.reference && `Reference: ${isolate(payment.reference)}`,
+    payment.reason && `Reason: ${isolate(payment.reason)}`,
+    `Id: ${isolate(payment.id)}`,
+  ),
+});
+
+/** How the titles of a refund and of its void begin. The amount follows. */
+const REFUND_TITLES: Record<Kind, [string, string]> = {
+  refund: ["Refunded", "Voided the refund of"],
+  chargeback: [`${SETTLED} of`, `Voided the ${SETTLED.toLowerCase()} of`],
+  "write-off": ["Wrote off", "Voided the write-off of"],
+};
+
+/** A failure moves the card's part into the offset. */
+const partsBeforeFailure = (refund: Refund): Parts => ({
+  ...refund,
+  external_amount: refund.failed?.amount ?? refund.external_amount,
+  offset_amount: decimal(offsetOf(refund) - failedPart(refund)),
+});
 
 function refundSteps(order: Order, refund: Refund, entries: Entry[], name: NameUnits): Step[] {
-  const [{ voided }, { amount, tax, taxes }, parts] = [
-    refund,
-    refund.voided ?? refund,
-    partsOf(order, refund, entries) ?? {},
-  ];
+  const [{ failed, voided }, { amount, tax, taxes }] = [refund, refund.voided ?? refund];
   const show = (amount: string) => money(amount, order.currency);
-  const actor = (isVoid: boolean) =>
-    entries.find((entry) => entry.refund === refund.id && (entry.kind === "order.refund_voided") === isVoid)?.actor;
-  const [title, voidTitle] = refundTitles(wasSettled(order, refund, entries), show(amount));
+  const own = entries.filter((entry) => entry.refund === refund.id);
+  const [failureEntry, voidEntry] = ["order.refund_failed", "order.refund_voided"].map((kind) =>
+    own.find((entry) => entry.kind === kind),
+  );
+  const firstEntry = own.find((entry) => entry !== failureEntry && entry !== voidEntry);
+  // A voided refund shows parts of 0.
+  const parts = voided ? (firstEntry ?? {}) : partsBeforeFailure(refund);
+  const [title, voidTitle] = REFUND_TITLES[kindOf(order, refund, parts)];
   const step = {
     time: refund.time,
-    title: refund.unshipped ? `Cancelled ${unitCount(refund.lines)} for ${show(amount)}` : title,
-    actor: actor(false),
+    title: refund.unshipped ? `Cancelled ${unitCount(refund.lines)} for ${show(amount)}` : `${title} ${show(amount)}`,
+    actor: firstEntry?.actor,
     units: name(refund.lines, Infinity),
     details: present(
       ...restocking(order, refund, name),
       order.tax !== "0" && !hasRates(order) && `Includes ${show(tax)} of tax`,
       ...toParts(taxes).map((part) => describeRate(order, part)),
-      ...describeParts(parts, order.currency, !!voided),
+      ...describeParts(parts, order.currency, !!(failed || voided)),
       refund.reference && `Provider's reference: ${isolate(refund.reference)}`,
       refund.reason && `Reason: ${isolate(refund.reason)}`,
       // The list of kassa-stripe names a refund by its id.
       `Id: ${isolate(refund.id)}`,
     ),
   };
-  if (!voided) return [{ ...step, refund }];
-  const details = [...describeVoidedParts(parts, order.currency), `Reason: ${isolate(voided.reason)}`];
-  return [
+  return present<Step>(
     // A void takes back only the money, so a cancellation still stands.
-    { ...step, isVoided: !refund.unshipped },
-    { time: voided.time, title: voidTitle, actor: actor(true), details, refund },
-  ];
+    voided ? { ...step, isVoided: !refund.unshipped } : { ...step, refund },
+    failed && {
+      time: failed.time,
+      title: `Refund failed: ${show(failed.amount)} has not reached the card`,
+      actor: failureEntry?.actor,
+      details: [`Reason: ${isolate(failed.reason)}`],
+    },
+    voided && {
+      time: voided.time,
+      title: `${voidTitle} ${show(amount)}`,
+      actor: voidEntry?.actor,
+      details: [...describeVoidedParts(voidEntry ?? {}, order.currency), `Reason: ${isolate(voided.reason)}`],
+    },
+  );
 }
 
 function restocking(order: Order, { lines }: Refund, name: NameUnits) {

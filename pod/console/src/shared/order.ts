@@ -1,22 +1,28 @@
 // An order in words: its status, its lines, its sums and its payment.
 
-import type { Entry, Order, OrderLine, Refund, RefundedLine, TaxByRate } from "kassa-client";
-import { count } from "../dom.ts";
+import type { Order, OrderLine, Refund, RefundedLine, TaxByRate } from "kassa-client";
+import { capitalize, count } from "../dom.ts";
 import { isolate } from "../text.ts";
 import { type Currency, exact, money, sum } from "./amounts.ts";
-import { amountLeft, isRefundedInFull, type Split, unitsToShip } from "./pricing.ts";
-import { hasRates, type RatePart } from "./rates.ts";
-import { kindOf, unitsCameBack } from "./refund.ts";
-import { openAmount } from "./refund-sums.ts";
+import { describeDebt, invoicedPart, isOverdue, outstanding } from "./debts.ts";
+import { amountLeft, isRefundedInFull, unitsToShip } from "./pricing.ts";
+import { atRate, hasRates, type RatePart, unrefundedRates } from "./rates.ts";
+import { type Kind, kindOf, unitsCameBack } from "./refund.ts";
 import { present, type Term } from "./wording.ts";
 
 export type Tone = "" | "good" | "busy" | "warn" | "bad";
 
-const GIVEN_BACK = "Given back by the provider";
+/** What each kind of refund is called in an order's sums and its status, and in its status if a part of the total is left. */
+const REFUNDED: Record<Kind, [full: string, partial: string]> = {
+  refund: ["Refunded", "Partly refunded"],
+  chargeback: ["Given back by the provider", "Partly given back"],
+  "write-off": ["Written off", "Partly written off"],
+};
 
 const STATUSES: Record<string, [string, Tone]> = {
   held: ["Unpaid", "warn"],
   paid: ["Paid", "good"],
+  invoiced: ["Invoiced", "good"],
   released: ["Released", ""],
   expired: ["Expired", ""],
   open: ["To pack", "busy"],
@@ -25,31 +31,38 @@ const STATUSES: Record<string, [string, Tone]> = {
   cancelled: ["Cancelled", ""],
 };
 
-/** The part of `refunded` that the provider had already given back, as for a chargeback. */
-export const settledSum = ({ refunds }: Order) => sum(refunds.map(({ settled_amount }) => exact(settled_amount)));
+/** The parts of `refunded`, for each kind of refund that the order has. */
+const refundedByKind = (order: Order): [Kind, bigint][] =>
+  (Object.keys(REFUNDED) as Kind[])
+    .map((kind): [Kind, bigint] => [
+      kind,
+      sum(order.refunds.filter((refund) => kindOf(order, refund) === kind).map(({ amount }) => exact(amount))),
+    ])
+    .filter(([, amount]) => amount > 0n);
 
 function refundStatus(order: Order) {
-  const [full, partial] =
-    settledSum(order) === exact(order.refunded) ? [GIVEN_BACK, "Partly given back"] : ["Refunded", "Partly refunded"];
+  const kinds = refundedByKind(order).map(([kind]) => kind);
+  const [full, partial] = REFUNDED[kinds.length === 1 ? kinds[0]! : "refund"];
   return isRefundedInFull(order) ? full : partial;
 }
 
 export function statusesOf(order: Order) {
-  const state = order.fulfilment ?? order.state;
+  const state = order.fulfilment ?? (order.payment === "invoice" ? "invoiced" : order.state);
   const [text, tone] = STATUSES[state] ?? [state, ""];
-  const hasOpenMoney = openAmount(order) > 0n;
+  const debt = outstanding(order);
   return present<[text: string, tone: Tone]>(
     // Green says that nothing is left to do.
-    order.replaced_by ? ["Replaced", ""] : [text, hasOpenMoney && tone === "good" ? "" : tone],
+    order.replaced_by ? ["Replaced", ""] : [text, debt && tone === "good" ? "" : tone],
     order.refunded !== "0" && [refundStatus(order), "bad"],
-    hasOpenMoney && ["Money was voided", "warn"],
+    debt !== 0n && [capitalize(describeDebt(debt, order.currency)), "warn"],
+    isOverdue(order) && ["Overdue", "bad"],
   );
 }
 
 export const NEVER_PLACED = "The order was released before any purchase arrived.";
 
 /** For each of the order's lines, where its units were taken, and what has become of them. */
-export function lineNotes(order: Order, entries: Entry[]): Map<OrderLine, string[]> {
+export function lineNotes(order: Order): Map<OrderLine, string[]> {
   const states = order.lines.map(
     (line) =>
       new Map([
@@ -58,11 +71,9 @@ export function lineNotes(order: Order, entries: Entry[]): Map<OrderLine, string
         ["cancelled", line.cancelled],
       ]),
   );
-  const hasOpenMoney = openAmount(order) > 0n;
   for (const refund of order.refunds.filter(({ unshipped }) => !unshipped)) {
-    const stateOf = refundedState(order, refund, entries, hasOpenMoney);
     for (const units of refund.lines) {
-      const [counts, state] = [states[units.line]!, stateOf(units)];
+      const [counts, state] = [states[units.line]!, refundedState(order, refund, units)];
       counts.set(state, (counts.get(state) ?? 0) + units.quantity);
     }
   }
@@ -77,17 +88,10 @@ export function lineNotes(order: Order, entries: Entry[]): Map<OrderLine, string
 }
 
 /** Words what has become of a refund's units. kassa counts them as refunded, even if no money has gone back for them. */
-function refundedState(
-  order: Order,
-  refund: Refund,
-  entries: Entry[],
-  hasOpenMoney: boolean,
-): (units: RefundedLine) => string {
-  const [kind, cameBack] = [kindOf(order, refund, entries), unitsCameBack(order, refund, entries)];
-  return (units) => {
-    if (!cameBack(units)) return `named in a ${refund.voided ? "voided " : ""}${kind}`;
-    return refund.voided && hasOpenMoney ? `returned (${kind} voided)` : "returned";
-  };
+function refundedState(order: Order, refund: Refund, units: RefundedLine): string {
+  const kind = kindOf(order, refund);
+  if (!unitsCameBack(refund, units)) return `named in a ${refund.voided ? "voided " : ""}${kind}`;
+  return refund.voided ? `returned (${kind} voided)` : "returned";
 }
 
 const price = (line: OrderLine) => exact(line.unit_price) * BigInt(line.quantity);
@@ -96,7 +100,7 @@ const taxTitle = (order: Order) => (order.tax_included ? "Tax included" : "Tax")
 
 /** Such as "€11.90 at 19 %, with €1.90 of tax". */
 export const describeRate = ({ currency }: Order, { rate, amount, tax }: RatePart) =>
-  `${money(amount, currency)} at ${rate} %, with ${money(tax, currency)} of tax`;
+  `${money(amount, currency)} ${atRate(rate)}, with ${money(tax, currency)} of tax`;
 
 /** The columns of numbers in a table of the order's lines. A discount or a tax of zero is empty. */
 export function lineFigures(order: Order): [title: string, cell: (line: OrderLine) => string][] {
@@ -116,30 +120,37 @@ export function lineFigures(order: Order): [title: string, cell: (line: OrderLin
 export function orderSums(order: Order) {
   const show = (amount: string | bigint) => money(amount, order.currency);
   const discounts = sum([order, ...order.lines].map(({ discount }) => exact(discount)));
-  const settled = settledSum(order);
-  const refunded = exact(order.refunded) - settled;
   // An included tax is a part of the amount. An added tax comes on top of the net amount.
   const ofRate = ({ rate, amount, tax }: TaxByRate): Term => [
     `${taxTitle(order)}, ${rate} % ${order.tax_included ? `in ${show(amount)}` : `on ${show(exact(amount) - exact(tax))}`}`,
     show(tax),
   ];
   const taxes: Term[] = hasRates(order) ? order.taxes.map(ofRate) : [[taxTitle(order), show(order.tax)]];
+  const rest: Term[] = [
+    ["After refunds", show(amountLeft(order))],
+    ...unrefundedRates(order).map(({ rate, tax }): Term => [`Tax left ${atRate(rate)}`, show(tax)]),
+  ];
   return present<Term>(
     ["Subtotal", show(sum(order.lines.map(price)))],
     discounts > 0n && ["Discounts", show(-discounts)],
     ...(order.currency ? taxes : []),
     ["Total", show(order.total)],
-    refunded > 0n && ["Refunded", show(-refunded)],
-    settled > 0n && [GIVEN_BACK, show(-settled)],
-    order.refunded !== "0" && ["After refunds", show(amountLeft(order))],
+    ...refundedByKind(order).map(([kind, amount]): Term => [REFUNDED[kind][0], show(-amount)]),
+    ...(order.refunded === "0" ? [] : rest),
   );
 }
 
 /** Who pays which part of the total of an order in this state. */
-export function paymentParts(state: string, { external_amount, wallet_amount }: Split, currency: Currency) {
+export function paymentParts(
+  state: string,
+  { external_amount, wallet_amount }: Pick<Order, "external_amount" | "wallet_amount">,
+  invoiced: bigint,
+  currency: Currency,
+) {
   const external = { paid: "Paid by card", held: "Due by card" }[state] ?? "Never paid";
   const wallet = state === "paid" || state === "held" ? "Paid from wallet" : "Returned to wallet";
   return present<Term>(
+    invoiced > 0n && ["Invoiced", money(invoiced, currency)],
     external_amount !== "0" && [external, money(external_amount, currency)],
     wallet_amount !== "0" && [wallet, money(wallet_amount, currency)],
   );
@@ -147,8 +158,9 @@ export function paymentParts(state: string, { external_amount, wallet_amount }: 
 
 export const paymentOf = (order: Order, showTime: (time: string) => string) =>
   present<Term>(
-    ...paymentParts(order.state, order, order.currency),
-    order.reference && ["Payment reference", isolate(order.reference)],
+    ...paymentParts(order.state, order, invoicedPart(order), order.currency),
+    order.due_at && ["Due", showTime(order.due_at)],
+    order.reference && [order.payment === "invoice" ? "Invoice" : "Payment reference", isolate(order.reference)],
     order.tax_region && ["Tax region", isolate(order.tax_region)],
     order.expires_at && ["Held until", showTime(order.expires_at)],
   );

@@ -4,15 +4,11 @@
 // The office sends the amount and the tax that it has shown, so kassa records exactly those or refuses the refund. The office
 // therefore suggests the tax of cluster level 4 also at level 3, whose own default can be more than the amount.
 
-import type { Order, OrderLine, Refund, RefundedLine } from "kassa-client";
-import { coin, decimal, exact, max, min, sum } from "./amounts.ts";
-import { repeatedIndex } from "./refund.ts";
+import type { Order, OrderLine, RefundedLine } from "kassa-client";
+import { coin, exact, max, min, sum } from "./amounts.ts";
 
 /** Some units of the order's line with this index. */
 export type LineUnits = Pick<RefundedLine, "line" | "quantity">;
-
-/** How an amount is split between the customer's wallet and the payment provider. */
-export type Split = Pick<Order, "wallet_amount" | "external_amount">;
 
 export const unitsToShip = (order: Order, line: OrderLine) =>
   order.fulfilment && line.stock ? line.quantity - line.shipped - line.cancelled : 0;
@@ -147,11 +143,7 @@ export const isRefundedInFull = (order: Order) => order.refunded !== "0" && !amo
 
 /** The money that was refunded without units, or beyond the value of the refunded units. */
 export function refundedByAmount(order: Order) {
-  const withoutUnits = sum(
-    order.refunds
-      .filter((refund) => !refund.lines.length && repeatedIndex(refund) === undefined)
-      .map((refund) => exact(refund.amount)),
-  );
+  const withoutUnits = sum(order.refunds.filter(({ lines }) => !lines.length).map(({ amount }) => exact(amount)));
   return max(withoutUnits, exact(order.refunded) - refundedWith(order, [], "total"));
 }
 
@@ -170,19 +162,4 @@ export function needsAmount(order: Order, units: LineUnits[]) {
     ({ refund, amount, linesTotal }) => refund.lines.length > 0 && (refund.voided || amount < exactValue(linesTotal)),
   );
   return isInDoubt && (leavesUnits(order, units) || hasShortRefund);
-}
-
-/** The part of a refund that the provider has given back, or has to. */
-export const providerPart = (refund: Refund) => exact(refund.amount) - exact(refund.wallet_amount);
-
-/** What the provider has taken, and is not to give back so far. */
-export const withProvider = (order: Order) => exact(order.external_amount) - sum(order.refunds.map(providerPart));
-
-/** The most that can be recorded as given back by the provider. */
-export const settleable = (order: Order) => min(amountLeft(order), withProvider(order));
-
-/** The provider pays back first, up to what it has taken. The wallet gets the rest. */
-export function splitRefund(order: Order, amount: bigint, toWallet: boolean): Split {
-  const external = toWallet ? 0n : min(amount, withProvider(order));
-  return { external_amount: decimal(external), wallet_amount: decimal(amount - external) };
 }

@@ -15,71 +15,57 @@ export interface RatePart {
 /** Pods of 0.11.0 show no `taxes`, so this asks the lines. */
 export const hasRates = ({ lines }: Order): boolean => lines.some(({ tax_rate }) => typeof tax_rate === "string");
 
+/** Such as "at 19 %". */
+export const atRate = (rate: string): string => `at ${rate} %`;
+
 export const toParts = (taxes: TaxByRate[] = []): RatePart[] =>
   taxes.map(({ rate, amount, tax }) => ({ rate, amount: exact(amount), tax: exact(tax) }));
 
 export const taxOf = (parts: RatePart[]): bigint => sum(parts.map(({ tax }) => tax));
 
-/** What is not refunded of each rate, from the highest down. A rate without money is left out. */
-export function ratesLeft(order: Order): RatePart[] {
+/** What is not refunded of each rate, from the highest down. */
+export function unrefundedRates(order: Order): RatePart[] {
   const refunded = order.refunds.flatMap(({ taxes }) => toParts(taxes));
-  return toParts(order.taxes)
-    .map(({ rate, amount, tax }) => {
-      const parts = refunded.filter((part) => part.rate === rate);
-      return { rate, amount: amount - sum(parts.map((part) => part.amount)), tax: tax - taxOf(parts) };
-    })
-    .filter(({ amount }) => amount > 0n);
+  return toParts(order.taxes).map(({ rate, amount, tax }) => {
+    const parts = refunded.filter((part) => part.rate === rate);
+    return { rate, amount: amount - sum(parts.map((part) => part.amount)), tax: tax - taxOf(parts) };
+  });
 }
 
-/** The least and the most tax in a refund of `amount`. A rate must keep no more tax than money. */
-export const taxRange = (left: RatePart, amount: bigint): [least: bigint, most: bigint] => [
-  max(left.tax - (left.amount - amount), 0n),
-  min(amount, left.tax),
-];
+/** The same, without the rates that have no money left. */
+export const ratesLeft = (order: Order): RatePart[] => unrefundedRates(order).filter(({ amount }) => amount > 0n);
 
+/** A rate must keep no more tax than money. */
 function withFittedTax(left: RatePart, amount: bigint, tax: bigint): RatePart {
-  const [least, most] = taxRange(left, amount);
-  return { rate: left.rate, amount, tax: min(max(tax, least), most) };
+  const least = left.tax - (left.amount - amount);
+  return { rate: left.rate, amount, tax: min(max(tax, least), amount, left.tax) };
 }
 
 /** The part of a refund that takes `amount` from one rate, without units. */
 export const partOf = (order: Order, left: RatePart, amount: bigint): RatePart =>
   withFittedTax(left, amount, share(order, left.tax, amount, left.amount));
 
-/** The parts that kassa gives a refund of these units, unless the user has `named` an amount for them. */
-export function refundByRate(order: Order, units: LineUnits[], named?: bigint): RatePart[] {
+/** The parts that kassa gives a refund of these units. */
+export function refundByRate(order: Order, units: LineUnits[]): RatePart[] {
   const rates = ratesLeft(order);
   const unitsAt = rates.map(({ rate }) => units.filter(({ line }) => order.lines[line]!.tax_rate === rate));
   const values = unitsAt.map((units) => unitsValue(order, units));
   const rooms = rates.map(({ amount }) => amount);
-  const value = unitsValue(order, units);
-  // Units that are worth less than a coin still have rates, which then share alike.
-  const weights = value ? values : unitsAt.map((units) => (taxRatio(order, units) ? 1n : 0n));
-  const amounts = spread(order, named ?? value, weights, rooms);
+  const amounts = spread(order, unitsValue(order, units), values, rooms);
   const parts = rates.map((left, at) => {
     const [amount, units] = [amounts[at]!, unitsAt[at]!];
-    if (named === undefined && amount === values[at]) return withFittedTax(left, amount, unitsTax(order, units));
+    if (amount === values[at]) return withFittedTax(left, amount, unitsTax(order, units));
     const ratio = taxRatio(order, units);
     return ratio ? withFittedTax(left, amount, share(order, amount, ...ratio)) : partOf(order, left, amount);
   });
   return parts.filter(({ amount }) => amount > 0n);
 }
 
-/**
- * The parts of a refund of `amount` that repeats a voided one. Each former rate takes what still fits, and the rest goes to all
- * rates, as an amount without units does.
- */
-export function repeatByRate(order: Order, former: RatePart[], amount: bigint): RatePart[] {
+/** The parts that kassa gives a refund of `amount` without units. */
+export function splitByRate(order: Order, amount: bigint): RatePart[] {
   const rates = ratesLeft(order);
-  const before = rates.map((left) => former.find(({ rate }) => rate === left.rate));
-  const fitting = rates.map((left, at) => min(left.amount, before[at]?.amount ?? 0n));
-  const repeated = split(order, min(amount, sum(fitting)), fitting);
-  const rooms = rates.map((left, at) => left.amount - repeated[at]!);
-  const rest = split(order, min(amount - sum(repeated), sum(rooms)), rooms);
-  const parts = rates.map((left, at) => {
-    const [part, same] = [repeated[at]! + rest[at]!, before[at]];
-    return part === same?.amount ? withFittedTax(left, part, same.tax) : partOf(order, left, part);
-  });
+  const rooms = rates.map((left) => left.amount);
+  const parts = split(order, amount, rooms).map((part, at) => partOf(order, rates[at]!, part));
   return parts.filter((part) => part.amount > 0n);
 }
 

@@ -1,60 +1,88 @@
-// The fields for a refund's amount and tax. If the order has several tax rates, they also ask which rate or which lines an amount is for.
+// The fields for a refund's money. An order with rates has an amount for each rate, from which the tax follows. Any other order has
+// one amount and its tax, and asks which lines the amount is for if their taxes differ.
 
 import type { Order } from "kassa-client";
 import { make } from "../../dom";
 import { exact, money, parseAmount } from "../../shared/amounts";
-import { hasRates, ratesLeft } from "../../shared/rates";
-import { amountInput, checkbox, checkboxField, field, readEntry, select } from "../fields";
+import { taxLeft } from "../../shared/pricing";
+import { atRate, hasRates, ratesLeft } from "../../shared/rates";
+import { present } from "../../shared/wording";
+import { amountInput, checkbox, checkboxField, field, readEntry } from "../fields";
 import { itemName } from "../names";
-import type { Entered, Terms } from "../refund-terms";
-import { button, muted, toolbar } from "../widgets";
+import { amountControl, type EnteredMoney, type Terms } from "../refund-terms";
+import { button, facts, muted, toolbar } from "../widgets";
 
 export interface AmountFields {
-  amount: HTMLInputElement;
-  /** The choice of a rate or of lines, and the tax. Each is hidden while it does not apply. */
+  amounts: HTMLElement[];
+  /** The choice of lines, and the tax. The choice is hidden while it does not apply. */
   taxFields: HTMLElement[];
-  /** Throws an error for the user if the amount or the tax is invalid. */
-  read(): Pick<Entered, "amount" | "tax" | "taxedLines" | "rate">;
+  /** Throws an error for the user if an entry is invalid. */
+  read(): EnteredMoney;
   /** Reads a form that is being filled in. A half-typed amount counts as none. */
-  peek(): Pick<Entered, "amount" | "taxedLines" | "rate">;
-  /** Shows the tax that the terms suggest, and the choices that they need. */
+  peek(): EnteredMoney;
+  /** Shows what the terms suggest, and the choices that they need. */
   suggest(terms: Terms): void;
 }
 
-/** Without `taxLabel`, the user cannot type a tax. */
-export function amountFields(order: Order, isAmountRequired: boolean, taxLabel?: string): AmountFields {
-  const [amount, tax, lines] = [amountInput(isAmountRequired, "amount"), amountInput(false, "tax"), lineChoice(order)];
-  const [rates, taxField] = [rateChoice(order), field(taxLabel ?? "", tax)];
-  const choices = () => ({ taxedLines: lines.read(), rate: rates.read() });
-  const parse = (control: HTMLInputElement) =>
-    readEntry(control, (typed) => (typed.trim() ? parseAmount(typed, order.currency) : undefined));
+const NEEDED = "Needed: the amount for these units";
+
+/** `limit` goes into the label of an order without rates, such as "up to €5.00". */
+export const amountFields = (order: Order, limit: string): AmountFields =>
+  hasRates(order) ? fieldsByRate(order) : fieldsWithTax(order, limit);
+
+const readAmount = ({ currency }: Order, control: HTMLInputElement): bigint | undefined =>
+  readEntry(control, (typed) => (typed.trim() ? parseAmount(typed, currency) : undefined));
+
+function peekAmount(order: Order, control: HTMLInputElement): bigint | undefined {
+  try {
+    return readAmount(order, control);
+  } catch {
+    return undefined;
+  }
+}
+
+function fieldsByRate(order: Order): AmountFields {
+  const show = (amount: bigint) => money(amount, order.currency);
+  const rows = ratesLeft(order).map((left) => ({ ...left, control: amountInput(false, amountControl(left.rate)) }));
+  const total = make("div");
+  const entries = (read: typeof readAmount) => ({
+    byRate: new Map(rows.map(({ rate, control }) => [rate, read(order, control)])),
+  });
   return {
-    amount,
-    taxFields: [hasRates(order) ? rates.element : lines.element, ...(taxLabel ? [taxField] : [])],
-    read: () => ({ amount: parse(amount), tax: taxField.hidden ? undefined : parse(tax), ...choices() }),
-    peek() {
-      try {
-        return { amount: parse(amount), ...choices() };
-      } catch {
-        return choices();
+    amounts: [
+      ...rows.map(({ rate, amount, control }) => field(`Amount ${atRate(rate)} (${show(amount)} is left)`, control)),
+      total,
+    ],
+    taxFields: [],
+    read: () => entries(readAmount),
+    peek: () => entries(peekAmount),
+    suggest({ amount, taxes, missingAmounts }) {
+      for (const { rate, control } of rows) {
+        control.autofocus = missingAmounts.includes(control.name);
+        control.placeholder = control.autofocus ? NEEDED : show(taxes.find((it) => it.rate === rate)?.amount ?? 0n);
       }
-    },
-    suggest(terms) {
-      tax.placeholder = terms.tax === undefined ? "Needed unless you choose lines" : money(terms.tax, order.currency);
-      lines.element.hidden = !terms.asksForLines;
-      rates.element.hidden = !terms.offersRates;
-      taxField.hidden = hasRates(order) && terms.taxes.length !== 1;
+      total.hidden = rows.length < 2 || missingAmounts.length > 0;
+      total.replaceChildren(facts("facts", [["In all, with tax", show(amount)]]));
     },
   };
 }
 
-function rateChoice(order: Order): { element: HTMLElement; read(): string | undefined } {
-  const options = ratesLeft(order).map(({ rate, amount }): [string, string] => [
-    rate,
-    `${rate} % (up to ${money(amount, order.currency)})`,
-  ]);
-  const choice = select([["", "All rates, in proportion to what is left"], ...options]);
-  return { element: field("Rate of tax that the amount is for", choice), read: () => choice.value || undefined };
+function fieldsWithTax(order: Order, limit: string): AmountFields {
+  const show = (amount: bigint) => money(amount, order.currency);
+  const [amount, tax, lines] = [amountInput(false, amountControl()), amountInput(false, "tax"), lineChoice(order)];
+  const taxField = order.currency && field(`Tax in the amount (optional, up to ${show(taxLeft(order))})`, tax);
+  return {
+    amounts: [field(`Amount (${limit})`, amount)],
+    taxFields: present(lines.element, taxField),
+    read: () => ({ amount: readAmount(order, amount), tax: readAmount(order, tax), taxedLines: lines.read() }),
+    peek: () => ({ amount: peekAmount(order, amount), taxedLines: lines.read() }),
+    suggest(terms) {
+      amount.autofocus = terms.missingAmounts.length > 0;
+      amount.placeholder = amount.autofocus ? NEEDED : terms.lines.length || terms.amount ? show(terms.amount) : "";
+      tax.placeholder = terms.tax === undefined ? "Needed unless you choose lines" : show(terms.tax);
+      lines.element.hidden = !terms.asksForLines;
+    },
+  };
 }
 
 function lineChoice(order: Order): { element: HTMLElement; read(): number[] } {

@@ -4,6 +4,8 @@ import type { Customer, Item, Order } from "kassa-client";
 import { capitalize, count } from "../../dom";
 import { type Currency, money } from "../../shared/amounts";
 import { showTime } from "../../shared/dates";
+import { paymentsOf } from "../../shared/debts";
+import { describePayment } from "../../shared/payment";
 import { kindOf } from "../../shared/refund";
 import { balancesOf, locationName, locationsOf, present, pricesOf } from "../../shared/wording";
 import { isolate } from "../../text";
@@ -14,22 +16,27 @@ export function orderChanges(seen: Order, now: Order): string[] {
     const units = listUnits(now, refund.lines);
     if (refund.unshipped) return `Cancelled: ${units}. Do not send these units.`;
     const sum = money((refund.voided ?? refund).amount, now.currency);
-    const kind = kindOf(now, refund, []);
+    const kind = kindOf(now, refund);
     return `${kind === "refund" ? "Refunded" : capitalize(kind)}: ${sum}${units && ` for ${units}`}.`;
   });
   const voids = now.refunds.map((refund, index) => {
     const before = seen.refunds[index];
     if (!refund.voided || before?.voided) return false;
     // A refund tells its kind only until it is voided.
-    const kind = kindOf(now, before ?? refund, []);
+    const kind = before ? kindOf(seen, before) : kindOf(now, refund);
     return `A ${kind} of ${money(refund.voided.amount, now.currency)} was voided.`;
   });
+  const failures = now.refunds.map(({ failed }, index) =>
+    failed && !seen.refunds[index]?.failed && `A refund has failed: ${money(failed.amount, now.currency)} has not reached the card.`);
+  const payments = paymentsOf(now).slice(paymentsOf(seen).length).map((payment) => `${describePayment(payment, now.currency)}.`);
   const changes = present(
     now.state !== seen.state && (now.replaced_by ? `Order ${isolate(now.replaced_by)} has replaced this order.` : `The order is now ${now.state}.`),
     now.expires_at !== seen.expires_at && now.expires_at && `The hold now lasts until ${showTime(now.expires_at)}.`,
     ...shipmentChanges(seen, now),
     ...refunds,
+    ...failures,
     ...voids,
+    ...payments,
   );
   return changes.length || now.version === seen.version ? changes : ["See the order's history."];
 }

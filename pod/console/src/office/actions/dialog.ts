@@ -19,11 +19,11 @@ export interface Draft {
   fields?: Child[];
   /** Shown in the form, and again in the confirmation. */
   warnings?: Warning[];
-  /** Turns the fields into a write with this id, or one made from it. Throws an error for the user if they are wrong. */
+  /** Turns the fields into a write with this id. Throws an error for the user if they are wrong. */
   plan(id: string): Plan;
 }
 
-export type Plan = Omit<Write, "id" | "subject"> & { id?: string; warnings?: Warning[] };
+export type Plan = Omit<Write, "id" | "subject"> & { warnings?: Warning[] };
 
 /** Drafts a change of an order, an item or a customer. */
 export type Action<T> = (subject: T) => Draft | Promise<Draft>;

@@ -1,12 +1,13 @@
 // Shipping an order, releasing a hold, and what all actions on an order share.
 
-import type { Entry, NewRefund, NewShipment, Order, OrderLine } from "kassa-client";
+import type { Entry, NewPayment, NewRefund, NewShipment, Order, OrderLine } from "kassa-client";
 import { path } from "kassa-client/transport";
-import { money } from "../../shared/amounts";
+import { min, money } from "../../shared/amounts";
 import { showTime } from "../../shared/dates";
+import { describeDebt, outstanding, paidOutVia } from "../../shared/debts";
 import { laterEntries } from "../../shared/history";
-import { settledSum } from "../../shared/order";
 import { isRefundedInFull, type LineUnits, refundedByAmount, unitsToShip, unshippedUnits } from "../../shared/pricing";
+import { kindOf } from "../../shared/refund";
 import { orderTitle, present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { nextParcelPath, slipPath } from "../addresses";
@@ -16,7 +17,7 @@ import { describeUnits, learnNames } from "../names";
 import { hasRight } from "../rights";
 import { hasLevel4 } from "../settings";
 import { scannedSku } from "../warnings";
-import { address } from "../widgets";
+import { address, type Warning } from "../widgets";
 import { orderChanges } from "./changes";
 import type { Draft, Offer, Subject } from "./dialog";
 import { unitPicker } from "./unit-picker";
@@ -34,10 +35,6 @@ export async function readOrder(ref: string) {
 
 export const readEntries = (order: Order): Promise<Entry[]> =>
   laterEntries(order, (paging) => kassa().listCustomerEntries(order.customer, paging).page({ maxRequests: 1 }));
-
-/** The entries that tell a voided refund from a voided chargeback. If they cannot be read, the office goes on without knowing. */
-export const entriesForVoids = async (order: Order): Promise<Entry[]> =>
-  order.refunds.some(({ voided }) => voided) ? readEntries(order).catch(() => []) : [];
 
 export const orderSubject = (seen: Order, actions: Subject<Order>["actions"]): Subject<Order> =>
   ({ title: orderTitle(seen), seen, read: () => kassa().getOrderByRef(seen.ref), changes: orderChanges, actions });
@@ -81,14 +78,29 @@ function cancellationWarning(order: Order) {
 }
 
 export function refundWarning(order: Order) {
-  const how = settledSum(order) > 0n ? "refunded or charged back" : "refunded";
+  const isOnlyRefunded = order.refunds.every((refund) => kindOf(order, refund) === "refund");
+  const how = isOnlyRefunded ? "refunded" : "refunded, charged back or written off";
   if (isRefundedInFull(order)) {
     const advice = hasRight("shop") ? "Cancel its units" : "Ask a colleague to cancel its units";
     return `This order is ${how} in full. ${advice}, unless the customer gets them for free.`;
   }
-  const amount = refundedByAmount(order);
-  return amount > 0n && `${money(amount, order.currency)} was ${how} as an amount. Check in the history that all units are still wanted.`;
+  const [amount, withdrawn] = [refundedByAmount(order), min(paidOutVia(order, "provider"), outstanding(order))];
+  const findings = present(
+    amount > 0n && `${money(amount, order.currency)} was ${how} as an amount.`,
+    withdrawn > 0n && `The customer owes ${money(withdrawn, order.currency)} after a chargeback or a refund in the provider's dashboard.`,
+  );
+  return findings.length > 0 && `${findings.join(" ")} Check in the history that all units are still wanted.`;
 }
+
+/** For a write that gives up money, but stops no parcel. */
+export function parcelWarning(order: Order): Warning {
+  const toPack = unshippedUnits(order);
+  return toPack.length > 0 && `The order stays on the list to pack with ${unitCount(toPack)}. Use Cancel to stop that parcel.`;
+}
+
+/** Says who owes what after a write that adds `change` to what is outstanding. */
+export const debtAfterwards = (order: Order, change: bigint): string =>
+  `Afterwards, ${describeDebt(outstanding(order) + change, order.currency)}.`;
 
 export const release = (order: Order): Draft => ({
   plan: () => ({
@@ -104,8 +116,8 @@ export const release = (order: Order): Draft => ({
   }),
 });
 
-/** A shipment or a refund for this version of the order. Below level 4, only the office compares the versions. */
-export function put({ ref, version }: Order, below: string, body: NewRefund | NewShipment) {
+/** A shipment, a refund or a payment for this version of the order. Below level 4, only the office compares the versions. */
+export function put({ ref, version }: Order, below: string, body: NewPayment | NewRefund | NewShipment) {
   const order = path`orders/${ref}`;
   return { method: "PUT" as const, path: `${order}/${below}`, body: hasLevel4() ? { ...body, if_version: version } : body, ifOrder: { path: order, version } };
 }

@@ -6,7 +6,7 @@ import { present, unitCount } from "../../shared/wording";
 import { isolate } from "../../text";
 import { field, noteInput } from "../fields";
 import { describeUnits } from "../names";
-import { hasLevel5 } from "../settings";
+import { hasLevel4, hasLevel5 } from "../settings";
 import { scannedSku } from "../warnings";
 import { muted } from "../widgets";
 import type { Draft, Offer } from "./dialog";
@@ -16,7 +16,7 @@ export function shipmentCorrections(shipment: Shipment) {
   const voiding: Offer<Order> = ["Void shipment", (order) => voidShipment(order, shipment), "warehouse"];
   return (order: Order) => {
     const now = order.shipments.find(({ id }) => id === shipment.id);
-    return now ? present(takesTrackingNumber(now) && tracking, voiding) : [];
+    return now && hasLevel4() ? present(takesTrackingNumber(now) && tracking, voiding) : [];
   };
 }
 

@@ -12,14 +12,13 @@ import { refundCorrections } from "../actions/refund-corrections";
 import { shipmentCorrections } from "../actions/shipment-corrections";
 import { slipPath } from "../addresses";
 import { itemName } from "../names";
-import { hasLevel4 } from "../settings";
 import { link, muted, paragraphs, toolbar } from "../widgets";
 
 /** A step with more lines shows them on request. */
 const LINES_UNFOLDED_MAX = 2;
 
 export function history(order: Order, entries: Entry[]) {
-  const steps = stepsOf(order, entries, { itemName, showTime }).map((step) => showStep(step, controlsOf(order, step, entries)));
+  const steps = stepsOf(order, entries, { itemName, showTime }).map((step) => showStep(step, controlsOf(order, step)));
   return [make("ol", "history", ...steps), ...present(missingSteps(order, entries)).map((note) => muted(note))];
 }
 
@@ -33,9 +32,9 @@ const showStep = ({ time, title, actor, units = [], details = [], isVoided }: St
     ...paragraphs(details),
     toolbar(...controls));
 
-const correctionButtons = (order: Order, actions: Subject<Order>["actions"]) => (hasLevel4() ? actionButtons(orderSubject(order, actions), "small") : []);
+const correctionButtons = (order: Order, actions: Subject<Order>["actions"]) => actionButtons(orderSubject(order, actions), "small");
 
-function controlsOf(order: Order, { shipment, refund }: Step, entries: Entry[]) {
+function controlsOf(order: Order, { shipment, refund }: Step) {
   if (shipment) return [...correctionButtons(order, shipmentCorrections(shipment)), link("Parcel's slip", slipPath(order.ref), { shipment: shipment.id })];
-  return refund ? correctionButtons(order, refundCorrections(order.refunds.indexOf(refund), entries)) : [];
+  return refund ? correctionButtons(order, refundCorrections(order.refunds.indexOf(refund))) : [];
 }

@@ -48,7 +48,15 @@ export const parcelQuery = (): FindOrdersQuery => ({ fulfilment: "open", order: 
 
 const parcelList = (query: FindOrdersQuery): List<Order> => ({ ...orderList({ ...parcelQuery(), ...query }), ifEmpty: "Nothing to pack." });
 
-const holdList = (query: FindOrdersQuery): List<Order> => ({ ...orderList({ state: "held", ...query }), ifEmpty: "No order is awaiting payment." });
+const holdList = (query: FindOrdersQuery): List<Order> => ({ ...orderList({ state: "held", ...query }), ifEmpty: "No order is on hold." });
+
+const DUE: Column<Order> = ["Due", ({ due_at }) => (due_at ? showTime(due_at) : "")];
+
+const debtList = (query: FindOrdersQuery): List<Order> => ({
+  ...orderList({ outstanding: "nonzero", order: "oldest", ...query }),
+  columns: [ID, PLACED, CUSTOMER, DUE, STATUS, TOTAL],
+  ifEmpty: "Nobody owes anything.",
+});
 
 /** Makes a list show what there is to pack, instead of money. */
 export const WITH_CONTENTS: Pick<List<Order>, "prepare" | "columns"> = {
@@ -60,5 +68,6 @@ export const WITH_CONTENTS: Pick<List<Order>, "prepare" | "columns"> = {
 export const FILTERS = {
   all: { title: "All", list: orderList },
   pack: { title: "Parcels to pack", list: parcelList },
+  debts: { title: "Open amounts", list: debtList },
   holds: { title: "Open holds", list: holdList },
 };

@@ -4,6 +4,7 @@ import { make } from "../../dom";
 import { dayAfter, startOf } from "../../shared/dates";
 import { present } from "../../shared/wording";
 import { field, form, input } from "../fields";
+import { requireLevel7 } from "../settings";
 import { deferred, go, heading, link, readPage, showPage, tabs, toolbar } from "../widgets";
 import { FILTERS, parcelQuery, WITH_CONTENTS } from "./order-list";
 import { ownShareOf, shareForm } from "./share";
@@ -13,10 +14,11 @@ export function ordersView(parameters: URLSearchParams) {
   const filters = Object.entries(FILTERS);
   const current = Math.max(0, filters.findIndex(([name]) => name === show));
   const [, filter] = filters[current]!;
-  const isOldestFirst = show === "pack" && parcelQuery().order === "oldest";
+  const isOldestFirst = show === "debts" || (show === "pack" && parcelQuery().order === "oldest");
   const [first, last] = [input({ type: "date", value: from }), input({ type: "date", value: to })];
   const apply = () => go("orders", { show, from: first.value, to: last.value });
   const results = deferred(async () => {
+    if (show === "debts") await requireLevel7();
     if (to && from > to) throw new Error("The first day is after the last day.");
     const times = { from: from ? startOf(from).toISOString() : null, to: to ? startOf(dayAfter(startOf(to), 1)).toISOString() : null };
     const all = filter.list(times);

@@ -1,6 +1,6 @@
 // The first view: today's sums, the last 30 days, and what needs attention.
 
-import type { Item } from "kassa-client";
+import type { Item, Order } from "kassa-client";
 import { count, make } from "../../dom";
 import { QuantityField } from "../../quantity-field";
 import { type Currency, currencyName, exact, money } from "../../shared/amounts";
@@ -8,7 +8,8 @@ import { dayAfter, showTime, ZONE } from "../../shared/dates";
 import { present } from "../../shared/wording";
 import { kassa } from "../api";
 import { field, form } from "../fields";
-import { button, card, deferred, empty, type Fact, facts, go, growingTable, heading, link, muted, type Query, readPage, refresh, showPage, tabs, toolbar } from "../widgets";
+import { hasLevel7 } from "../settings";
+import { button, card, type Column, deferred, empty, type Fact, facts, go, growingTable, heading, link, muted, type Query, readPage, refresh, showPage, tabs, toolbar } from "../widgets";
 import { type DaySums, salesChart } from "./chart";
 import { AVAILABLE, ITEM } from "./items";
 import { CUSTOMER, FILTERS, ID, TOTAL } from "./order-list";
@@ -16,13 +17,16 @@ import { CUSTOMER, FILTERS, ID, TOTAL } from "./order-list";
 const DAYS = 30;
 const ROWS_SHOWN = 5;
 const LOW_STOCK_DEFAULT = 5;
+/** The columns that fit into a third of the page. */
+const NARROW = [ID, CUSTOMER, TOTAL];
 
 export function todayView(parameters: URLSearchParams) {
   const query = Object.fromEntries(parameters);
   return [
     heading("Today", muted(showTime(Date.now())), toolbar(button("Refresh", refresh))),
     deferred(() => sales(query)),
-    make("div", "thirds", openOrders("pack"), openOrders("holds"), lowStock(query)),
+    make("div", "thirds", openOrders("pack", NARROW), openOrders("holds", NARROW), lowStock(query)),
+    ...present(hasLevel7() && openOrders("debts")),
   ];
 }
 
@@ -53,15 +57,19 @@ const sums = ({ currency, sales, refunds, voided_refunds, orders }: DaySums) =>
     ["Paid orders", count(orders)],
   ));
 
-function openOrders(show: keyof typeof FILTERS) {
-  const list = { ...FILTERS[show].list({}), columns: [ID, CUSTOMER, TOTAL] };
+function openOrders(show: keyof typeof FILTERS, columns?: Column<Order>[]) {
+  const list = FILTERS[show].list({});
+  list.columns = columns ?? list.columns;
   const all = toolbar();
   const first = deferred(async () => {
     const page = await readPage(list);
+    // Most shops that sell only by card have no open amounts.
+    section.hidden = show === "debts" && !page.data.length;
     if (page.data.length) all.append(link(`See all ${page.data.length}${page.has_more ? "+" : ""}`, "orders", { show }));
     return showPage(list, { ...page, data: page.data.slice(0, ROWS_SHOWN) });
   });
-  return card(FILTERS[show].title, [first], all);
+  const section = card(FILTERS[show].title, [first], all);
+  return section;
 }
 
 function lowStock(query: Query) {

@@ -133,7 +133,13 @@ test("the void of a return names the units that stay on sale, and counting them 
   await looksRight(page, "office-void-restocked");
   await confirm();
   assert.equal(await availableAtLeeds(), 1);
-  await followLine(0);
+  await shows(
+    page,
+    "#view p.muted",
+    /has restocked 1\s×\sphantom from Leeds\. If these units never came back.*with Count/,
+  );
+  await looksRight(page, "office-count-note");
+  await page.locator("#view p.muted").getByRole("link", { name: "phantom from Leeds" }).click();
   await act("Count", { Units: "0" }, "at Leeds to 0 units?");
   assert.equal(await availableAtLeeds(), 0);
 
@@ -141,11 +147,23 @@ test("the void of a return names the units that stay on sale, and counting them 
   await open(order);
   assert.match(
     await lineNotes(),
-    /voided refund or chargeback has restocked 1\s×\sphantom\..*use Receive.*only if .* counted out after the void/,
+    /voided refund or chargeback has restocked 1\s×\sphantom from Leeds\..*use Receive.*only if .* counted out after the void/,
   );
   await followLine(0);
   await act("Receive", { Units: "1" }, "Receive 1 unit");
   assert.deepEqual([await availableAtLeeds(), (await v1(item)).available], [1, 17]);
+});
+
+test("a confirmation and the history tell two lines of one item apart by their locations", async () => {
+  await v1("items/twin", { locations: ["Leeds"] });
+  await v1("items/twin/adjustments/leeds", { delta: 1, location: "Leeds", reason: "delivery" });
+  const lines = ["Leeds", undefined].map((location) => ({ sku: "twin", quantity: 1, location }));
+  await open((await sellFour("twin", {}, { lines, ship: true })).order);
+  const both = /1\s×\stwin from Leeds1\s×\stwin(?! from)/;
+  await prepare("Ship", {}, "Ship 2 units?");
+  await shows(page, ".effects", both);
+  await confirm();
+  await shows(page, ".history", both);
 });
 
 test("a line without a location links to the main stock, also if the item has more units elsewhere", async () => {

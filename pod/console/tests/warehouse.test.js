@@ -279,6 +279,22 @@ test("an unanswered change ends with a token that kassa no longer takes", async 
   await hasForgotten(credit);
 });
 
+test("if the token is revoked before Confirm, the page says that nothing was recorded", async () => {
+  const { order } = await sell("revoked");
+  const tab = await shop.visit(`${OFFICE}#/${order}`, SHOP);
+  await signIn(tab, shop.tokens.shop);
+  for (const button of ["Ship", "Review"]) await press(tab, button);
+  await shows(tab, "#dialog-title", "Ship 6 units?");
+  await tab.route("**/v1/**", (route) => route.continue({ headers: { ...route.request().headers(), authorization: "Bearer revoked" } }));
+  await press(tab, "Confirm");
+  await shows(tab, ".sign-in", /This token is unknown.*Nothing was recorded/);
+  assert.deepEqual((await v1(order)).shipments, []);
+
+  await Promise.all([tab.waitForResponse("**/v1/**"), signIn(tab, "kassa-wrong")]);
+  await shows(tab, ".sign-in:not(:has(.warn))", "This token is unknown");
+  await tab.context().close();
+});
+
 test("Low stock leaves out items that are off sale, however many there are", async () => {
   const retired = Array.from({ length: 120 }, (_, index) => ({ sku: `retired-${index}`, price: "5", for_sale: false }));
   await v1("items", { rows: [...retired, { sku: "reorder", price: "5" }] }, "POST");

@@ -1,5 +1,7 @@
 // The addresses of kassa, and of the views behind #/. Unlike a path of /v1, a view's address can hold any id, even "..".
 
+import { queryString } from "kassa-client/transport";
+
 /** Keeps the path prefix that a proxy may have put before /office. */
 export const ROOT = `${location.origin}${location.pathname.replace(/[^/]*\/?$/, "")}`;
 export const BASE = `${ROOT}v1/`;
@@ -19,4 +21,6 @@ export const orderPath = (ref: string) => `orders/${encodeURIComponent(ref)}`;
 export const slipPath = (ref: string) => `slips/${encodeURIComponent(ref)}`;
 export const nextParcelPath = (ref: string) => `parcel-after/${encodeURIComponent(ref)}`;
 export const itemPath = (sku: string) => `items/${encodeURIComponent(sku)}`;
+/** An item's page at one location. The address keeps the empty id of the unnamed location. */
+export const addressAt = (sku: string, location: string): string => `#/${itemPath(sku)}${queryString({ location })}`;
 export const customerPath = (id: string) => `customers/${encodeURIComponent(id)}`;

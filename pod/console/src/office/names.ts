@@ -27,6 +27,6 @@ export const itemName = (item: Named) => (nameOf(item) ? `${nameOf(item)} (${iso
 /** Such as "Red mug (MUG-1) from Leeds". */
 export const lineName = (line: OrderLine) => (line.location ? `${itemName(line)} from ${isolate(line.location)}` : itemName(line));
 
-export const describeUnits = (order: Order, lines: LineUnits[], most?: number) => nameUnits(order, lines, itemName, most);
+export const describeUnits = (order: Order, lines: LineUnits[], most?: number) => nameUnits(order, lines, lineName, most);
 
 export const listUnits = (order: Order, lines: LineUnits[]) => describeUnits(order, lines).join(", ");

@@ -4,13 +4,13 @@ import { Refused } from "kassa-client";
 import { byId, onSubmit, say } from "../dom";
 import { ZONE } from "../shared/dates";
 import { plainText, textOf } from "../text";
-import { confirmSignOut, forgetActions, resumeWrite } from "./actions/dialog";
+import { confirmSignOut, forgetActions, lastWriteWarning, resumeWrite } from "./actions/dialog";
 import { decodeId } from "./addresses";
 import { explain, isAboutLink, isAboutToken } from "./api";
 import { hasRight, isPacker, learnRights } from "./rights";
 import { learnSettings } from "./settings";
 import { currentToken, forgetToken, shareToken, signOutOtherTabs } from "./token";
-import { pendingWrite, shareWrites } from "./unanswered";
+import { shareWrites } from "./unanswered";
 import { customerView } from "./views/customer";
 import { itemView } from "./views/item";
 import { itemsView } from "./views/items";
@@ -45,7 +45,7 @@ async function load(section: string, encodedId: string, parameters: URLSearchPar
 
 function errorView(error: Error): Node[] {
   if (isAboutToken(error)) {
-    const page = signInView(currentToken() ? explain(error) : "", pendingWrite() !== null);
+    const page = signInView(currentToken() ? explain(error) : "", lastWriteWarning());
     endSession();
     return page;
   }

@@ -3,7 +3,7 @@
 import { Refused } from "kassa-client";
 import { byId, make, say } from "../../dom";
 import { present } from "../../shared/wording";
-import { explain } from "../api";
+import { explain, isAboutToken } from "../api";
 import { form } from "../fields";
 import { hasRight, type Right } from "../rights";
 import { SignedOut } from "../token";
@@ -52,6 +52,15 @@ const dialog = byId<HTMLDialogElement>("dialog");
 let isSending = false;
 /** Reopens the form of the pending write. A write has none after a reload, or if its action has no form. */
 let reopen: ((problem: Error) => void) | undefined;
+/** Whether the open dialog's write has ended because kassa did not take the token. */
+let wasTokenRefused = false;
+
+/** What the user must know of this tab's last write if the session ends now, which closes the dialog. */
+export function lastWriteWarning(): Warning {
+  if (pendingWrite())
+    return "The last change in this tab is unanswered, and may be recorded. Check the history or the statement before you enter it again.";
+  return wasTokenRefused && "Nothing was recorded of the change that you have just confirmed. Sign in, and enter it again.";
+}
 
 /** A button for each action that the token may take. Without a `className`, the first button stands out. */
 export const actionButtons = <T>(subject: Subject<T>, className?: string) =>
@@ -96,7 +105,10 @@ function remind() {
   reminder.firstChild!.replaceWith(write ? namedMessage(write, "Your last change may not be recorded yet. ") : "");
 }
 
-dialog.onclose = remind;
+dialog.onclose = () => {
+  wasTokenRefused = false;
+  remind();
+};
 byId("resume").onclick = () => showPending();
 
 function show(subject: string | undefined, title: string, ...content: Child[]) {
@@ -186,6 +198,7 @@ async function send() {
   const outcome = await finishWrite().catch((problem: Error) => problem);
   isSending = false;
   if (outcome instanceof SignedOut) return;
+  wasTokenRefused = isAboutToken(outcome);
   if (typeof outcome === "string") {
     dialog.close();
     if (location.hash === write.redirect?.[0]) history.replaceState(null, "", write.redirect[1]);

@@ -5,11 +5,11 @@ import { path } from "kassa-client/transport";
 import { exact, money } from "../../shared/amounts";
 import { offsetOf } from "../../shared/debts";
 import { kindOf, unitsCameBack } from "../../shared/refund";
-import { balancesOf, nameUnits, present } from "../../shared/wording";
+import { balancesOf, present } from "../../shared/wording";
 import { isolate } from "../../text";
 import { kassa } from "../api";
 import { field, noteInput } from "../fields";
-import { lineName } from "../names";
+import { describeUnits } from "../names";
 import { voidWarning } from "../refund-warnings";
 import { hasLevel4, requireLevel7 } from "../settings";
 import { muted, type Warning } from "../widgets";
@@ -115,7 +115,7 @@ function restockWarning(order: Order, { lines, unshipped }: Refund): Warning {
   const restocked = lines.filter(({ restock }) => restock);
   return (
     restocked.length > 0 &&
-    `These units stay on sale after the void: ${nameUnits(order, restocked, lineName, Infinity).join(", ")}. ` +
+    `These units stay on sale after the void: ${describeUnits(order, restocked, Infinity).join(", ")}. ` +
       `If they ${unshipped ? "are not on the shelf" : "never came back"}, correct the stock with Count on each item's page.`
   );
 }

@@ -60,7 +60,7 @@ function refundForm(order: Order, picker: UnitPicker, isCancellation: boolean): 
   const fields = make("div", "stack", ...present<Child>(
     !isCancellation && toPack.length > 0 && muted("A partial refund stops no parcel. For units that are not shipped yet, use Cancel."),
     ...picker.fields,
-    ...(isCancellation ? [] : receiveNotes(order)).map((note) => muted(note)),
+    ...(isCancellation ? [] : receiveNotes(order)),
     surplus && muted(surplus),
     figures,
     hasUnsharedDiscount(order) && muted(`The value is the units' share of the total, after the order's discount of ${show(order.discount)}.`),

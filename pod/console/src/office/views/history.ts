@@ -11,14 +11,14 @@ import { orderSubject } from "../actions/order";
 import { refundCorrections } from "../actions/refund-corrections";
 import { shipmentCorrections } from "../actions/shipment-corrections";
 import { slipPath } from "../addresses";
-import { itemName } from "../names";
+import { lineName } from "../names";
 import { link, muted, paragraphs, toolbar } from "../widgets";
 
 /** A step with more lines shows them on request. */
 const LINES_UNFOLDED_MAX = 2;
 
 export function history(order: Order, entries: Entry[]) {
-  const steps = stepsOf(order, entries, { itemName, showTime }).map((step) => showStep(step, controlsOf(order, step)));
+  const steps = stepsOf(order, entries, { itemName: lineName, showTime }).map((step) => showStep(step, controlsOf(order, step)));
   return [make("ol", "history", ...steps), ...present(missingSteps(order, entries)).map((note) => muted(note))];
 }
 

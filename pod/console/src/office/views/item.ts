@@ -10,12 +10,12 @@ import { isolate } from "../../text";
 import { itemChanges } from "../actions/changes";
 import { actionButtons, type Offer } from "../actions/dialog";
 import { putOnSale, receive, recount, removePrice, rename, reprice, takeOffSale, transfer } from "../actions/item";
+import { addressAt } from "../addresses";
 import { kassa } from "../api";
 import { itemName } from "../names";
 import { hasLevel4 } from "../settings";
 import { mistypedRecall, unpayablePrice } from "../warnings";
 import { type AddressedView, badge, card, type Column, facts, growingTable, heading, paragraphs, table, tabs, toolbar, warningNotes } from "../widgets";
-import { addressAt } from "./items";
 import { CUSTOMER, FILTERS, ID, PLACED } from "./order-list";
 import { statement } from "./statement";
 

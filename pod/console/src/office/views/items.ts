@@ -1,12 +1,11 @@
 // The list of items. kassa lists items unsorted, so the office reads a batch that holds most shops' whole range, and sorts that.
 
 import type { Item, OrderLine } from "kassa-client";
-import { queryString } from "kassa-client/transport";
 import { count, make } from "../../dom";
 import { money } from "../../shared/amounts";
 import { alphabetically, plural, present, pricesOf, totalUnits } from "../../shared/wording";
 import { isolate } from "../../text";
-import { itemPath } from "../addresses";
+import { addressAt, itemPath } from "../addresses";
 import { kassa } from "../api";
 import { field, input } from "../fields";
 import { itemName, type Named, nameOf } from "../names";
@@ -15,9 +14,6 @@ import { address, badge, button, type Child, type Column, empty, focusRow, headi
 const BATCH_ITEMS = 5000;
 const PAGE_SIZE = 1000;
 const ROWS_SHOWN = 50;
-
-/** `address` would leave out the empty id of the unnamed location. */
-export const addressAt = (sku: string, location: string): string => address(itemPath(sku)) + queryString({ location });
 
 /** The item's name, as a link if there is an `href`. The SKU and the `notes` stand below. */
 function itemCell(item: Named, href: string | false, notes: string[] = []) {

@@ -16,7 +16,7 @@ import { writeOff } from "../actions/write-off";
 import { customerPath, slipPath } from "../addresses";
 import { receiveNotes } from "../receive-notes";
 import { hasLevel7, shopLink } from "../settings";
-import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, muted, table, toolbar } from "../widgets";
+import { button, buttonLink, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, table, toolbar } from "../widgets";
 import { debtCard } from "./debt";
 import { history } from "./history";
 import { lineCell } from "./items";
@@ -30,8 +30,7 @@ export async function orderView(ref: string) {
   const slip = present(unshippedUnits(order).length > 0 && buttonLink("Packing slip", slipPath(ref)));
   const links = present(shopLink("order", order.id), shopLink("customer", order.customer));
   const loadHistory = async () => history(order, await readEntries(order));
-  const notes = receiveNotes(order).map((note) => muted(note));
-  const linesCard = card("Lines", order.lines.length ? [lines(order), sums(order), ...notes] : [empty(NEVER_PLACED)]);
+  const linesCard = card("Lines", order.lines.length ? [lines(order), sums(order), ...receiveNotes(order)] : [empty(NEVER_PLACED)]);
   return [
     heading(`Order ${isolate(order.id)}`, status(order), toolbar(...actionButtons(orderSubject(order, actions)), ...slip)),
     make("p", "links", ...links),

@@ -4,9 +4,9 @@ import { make } from "../../dom";
 import { present } from "../../shared/wording";
 import { field, form, input } from "../fields";
 import { signInAllTabs } from "../token";
-import { errorNote, heading, muted, refresh, warningNotes } from "../widgets";
+import { errorNote, heading, muted, refresh, type Warning, warningNotes } from "../widgets";
 
-export function signInView(refusal: string, hasDroppedWrite: boolean) {
+export function signInView(refusal: string, lastWrite: Warning) {
   const token = input({ type: "password", required: true, pattern: "\\s*[!-~]+\\s*", title: "A token begins with kassa_" });
   const submit = () => {
     signInAllTabs(token.value.trim());
@@ -17,7 +17,7 @@ export function signInView(refusal: string, hasDroppedWrite: boolean) {
       heading("Sign in"),
       muted("Ask the person who runs kassa for a token. The right “view” lets you look, “warehouse” also lets you ship and count, and “shop” allows every change."),
       ...present(refusal && errorNote(refusal)),
-      ...warningNotes([hasDroppedWrite && "The last change in this tab is unanswered, and may be recorded. Check the history or the statement before you enter it again."]),
+      ...warningNotes([lastWrite]),
       field("Token", token),
       make("button", "primary", "Sign in")),
   ];

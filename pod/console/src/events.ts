@@ -42,6 +42,12 @@ function show(earlier: Entry[], page: Events): void {
   byId("no-events").hidden = true;
 }
 
+function forgetEvents(): void {
+  [cursor, shown] = [null, []];
+  byId("event-rows").replaceChildren();
+  byId("no-events").hidden = false;
+}
+
 const timeOf = ({ time }: Entry): number => Date.parse(time);
 
 const read = (start: { cursor: string } | { from: string }) =>
@@ -51,8 +57,8 @@ async function readNext(): Promise<Events> {
   try {
     return await read(cursor ? { cursor } : { from: "now" });
   } catch (error) {
-    // A cursor outlasts an outage. One that is refused, as after a recovery, is not tried again.
-    if (error instanceof Failure && (error.status === 400 || error.status === 410)) cursor = null;
+    // A cursor outlasts an outage. If it is refused, as after a wipe or a recovery, the ledger may no longer have the shown events.
+    if (error instanceof Failure && (error.status === 400 || error.status === 410)) forgetEvents();
     throw error;
   }
 }

@@ -3,7 +3,7 @@
 import type { Entry, Order, Page } from "kassa-client";
 import { byId, count, make, onSubmit, sentence } from "./dom";
 import { entity, list } from "./found";
-import { get, retryLater } from "./server";
+import { get, isOutage, retryLater } from "./server";
 import { laterEntries } from "./shared/history";
 import { isolate } from "./text";
 import type { Found, Trace } from "./types";
@@ -33,15 +33,18 @@ let asked = 0;
 async function lookUp(kind: string, id: string, customer: string) {
   const own = ++asked;
   const title = `${kind === "user" ? "Customer" : sentence(kind)} ${isolate(id)}${customer && ` of customer ${isolate(customer)}`}`;
+  const retry = () => own === asked && lookUp(kind, id, customer);
   const read = async () => {
     if (kind === "request") return [make("h3", "", title), ...trace(await get(`traces/${encodeURIComponent(id)}`))];
     const found = await get<Found>(`lookup/${kind}/${encodeURIComponent(id)}`, { customer });
     // An order is worth showing even if its customer's statement cannot be read.
     const entries = found.order ? await readEntries(found.order).catch((error: Error) => error) : [];
+    // The pod answers during an outage too, since it can still tell where the shard is.
+    if (found.is_outage || isOutage(entries)) retryLater(retry);
     return entity("paid" in found.state ? `Cart ${isolate(id)}` : title, found, entries);
   };
   const parts = await read().catch((error: Error) => {
-    retryLater(error, () => own === asked && lookUp(kind, id, customer));
+    if (isOutage(error)) retryLater(retry);
     return [make("h3", "", title), make("p", "", error.message)];
   });
   if (own === asked) byId("found").replaceChildren(...parts);

@@ -42,9 +42,11 @@ export async function get<T>(path: string, query: Record<string, string | number
 
 const retries: (() => unknown)[] = [];
 
-/** If an outage has caused the error, repeats the read when that is over. Otherwise its message would stay under a healthy verdict. */
-export function retryLater(error: Error, retry: () => unknown) {
-  if (error instanceof Failure && (error.status ?? 503) > 501) retries.push(retry);
+export const isOutage = (error: unknown): boolean => error instanceof Failure && (error.status ?? 503) > 501;
+
+/** Repeats a read once the outage that it has met is over. Otherwise its message would stay under a healthy verdict. */
+export function retryLater(retry: () => unknown): void {
+  retries.push(retry);
 }
 
 export function retryNow() {

@@ -6,7 +6,7 @@ import { entryRow, link } from "./entries";
 import { utc } from "./found";
 import { openOrder } from "./lookup";
 import { findPlace, type Place, placeName } from "./places";
-import { Failure, get, retryLater } from "./server";
+import { Failure, get, isOutage, retryLater } from "./server";
 import { locationsOf, MAIN_STOCK, totalUnits } from "./shared/wording";
 import { isolate } from "./text";
 
@@ -71,7 +71,7 @@ async function showStatement(account: Account, from: string | null) {
   if (page instanceof Error) {
     const isUnknown = page instanceof Failure && page.code === "user_not_found";
     say(byId("statement-note"), isUnknown ? `There is no ${name}.` : `The ${name} could not be read. ${page.message}.`);
-    retryLater(page, () => own === asked && showStatement(account, from));
+    if (isOutage(page)) retryLater(() => own === asked && showStatement(account, from));
   } else {
     rows.append(...page.data.map(statementRow));
     places.replaceChildren(make("span", "", ...(page.item ? unitsByLocation(page.item) : [])));

@@ -64,6 +64,7 @@ export interface Found {
   /** The fields of a cart, or of an account in a cluster without `/v1`. */
   state: Record<string, string>;
   problem: string | null;
+  is_outage: boolean;
   located: Located | null;
 }
 

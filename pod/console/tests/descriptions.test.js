@@ -156,15 +156,15 @@ test("a chargeback is not called a refund, and a voided refund keeps its parts",
   await looksRight(office, "office-voids");
 
   // Without the entries, a voided chargeback is only known as a refund.
-  await page.route(
-    "**/customers/dan/entries?*",
-    (route) => route.fulfill({ status: 503, json: { detail: "the pod is busy" } }),
-    { times: 1 },
+  await page.route("**/customers/dan/entries?*", (route) =>
+    route.fulfill({ status: 503, json: { detail: "the pod is busy" } }),
   );
   allSay(
     [await lookUp(page, "order", ref)],
     ["Voided the refund of €20.00", "statement could not be read. The pod is busy."],
   );
+  await page.unrouteAll({ behavior: "wait" });
+  await shows(page, "#found", "Voided the chargeback or provider's refund of €20.00");
 });
 
 test("an invoice is not paid by card, and both pages say who owes what", async () => {

@@ -1,6 +1,7 @@
 // The console's newest events, and the locations that they name.
 
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { PORT, send, showStatement, statementRows } from "./console.js";
 import { looksRight, openShop, press, shows } from "./shop.js";
@@ -108,4 +109,14 @@ test("a location is shown and found as staff write it, whatever its characters",
     await isOpen();
   }
   await looksRight(page, "location-names");
+});
+
+test("the events of a wiped cluster go, and the new cluster's come", async () => {
+  await receive("TEA", "before the wipe");
+  await shows(page, "#event-rows tr", "before the wipe");
+  await shop.restart(() => rmSync(shop.data, { recursive: true }));
+  await page.waitForResponse((response) => response.url().includes("from=now") && response.ok());
+  assert.equal(await page.locator("#event-rows tr").count(), 0);
+  await send("PUT", "items/COFFEE", { price: "1" });
+  await shows(page, "#event-rows tr:first-child", "COFFEE");
 });

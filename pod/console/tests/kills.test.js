@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { PORT, send } from "./console.js";
+import { lookUp, PORT, send } from "./console.js";
 import { looksRight, openShop, podIs, press, shows } from "./shop.js";
 
 let shop, page;
@@ -70,7 +70,7 @@ test("a console that never heard the dead leader takes none of its seconds for i
   await own.close();
 });
 
-test("with --no-restart, a kill promises no restart, and the advice brings the pods back", async () => {
+test("with --no-restart, a kill promises no restart, the advice brings the pods back, and a look-up is repeated then", async () => {
   await press(page, "Kill pod 2");
   await shows(page, "#notice", "Pod 2 is killed.");
   assert.equal(await page.locator("#notice").textContent(), "Pod 2 is killed. It stays down, because of --no-restart.");
@@ -82,6 +82,8 @@ test("with --no-restart, a kill promises no restart, and the advice brings the p
   assert.doesNotMatch(await page.locator("#verdict").textContent(), /Wait/);
   // With two of three pods dead, the missing leaders last.
   await shows(page, "#verdict.bad", "nobody can buy");
+  assert.match(await lookUp(page, "order", "last", "ann"), /try again soon/);
   await shop.restart();
   await shows(page, "#verdict-what", "Healthy");
+  await shows(page, "#found", "Placed and paid");
 });

@@ -67,8 +67,10 @@ export async function openShop(port, rights = [], settings = {}, archive = null,
       await page.goto(at);
       return page;
     },
-    async restart() {
+    /** Calls `meanwhile` while the cluster is stopped. */
+    async restart(meanwhile) {
       await stop();
+      meanwhile?.();
       ({ stop } = await start());
     },
     async close() {

@@ -37,6 +37,8 @@ struct Found {
     /// What has no shape in `/v1`: a cart, or an account of a cluster without `/v1`. It is text, since JavaScript would round it.
     state: BTreeMap<&'static str, String>,
     problem: Option<Cow<'static, str>>,
+    /// Whether the `problem` is due to an outage, after which the page asks again.
+    is_outage: bool,
     located: Option<Located>,
     #[serde(skip)]
     is_absent: bool,
@@ -63,7 +65,8 @@ impl From<Problem> for Found {
             problem.code,
             Code::OrderNotFound | Code::UserNotFound | Code::UpgradeNeeded | Code::NotSupported
         );
-        Self { problem: Some(problem.detail), is_absent, ..Self::default() }
+        let is_outage = problem.code.is_passing() || problem.code == Code::OutcomeUnknown;
+        Self { problem: Some(problem.detail), is_outage, is_absent, ..Self::default() }
     }
 }
 
@@ -162,9 +165,9 @@ async fn read_state(all: &Cluster, entity: Entity) -> Found {
     } else if let Outcome::Refused(Refusal::UserNotFound(id)) = read {
         (BTreeMap::new(), Some(format!("there is no customer \"{id}\"").into()))
     } else {
-        (BTreeMap::new(), outcome::tell(read, &all.sources.handle).err().map(|problem| problem.detail))
+        return outcome::tell(read, &all.sources.handle).err().map(Found::from).unwrap_or_default();
     };
-    Found { state, problem, ..Found::default() }
+    Found { state, problem, is_outage: is_stale, ..Found::default() }
 }
 
 /// Looks up an order of `/v1`, which is stored with its customer.

@@ -203,7 +203,7 @@ async fn plan_and_apply(
         return Ok(refuse(&notes, &why));
     }
     say_all(notes);
-    say_all(unlisted.note_idle_units());
+    say_all(unlisted.note_stranded_units(summary.creates_or_puts_on_sale()));
     let mut applied = Ok(());
     if !args.dry_run {
         summary = Summary::default();

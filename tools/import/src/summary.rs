@@ -80,6 +80,10 @@ impl Summary {
         self.new + self.changed + self.unchanged > 0
     }
 
+    pub fn creates_or_puts_on_sale(&self) -> bool {
+        self.new > 0 || self.sale_changes.iter().any(|change| change.for_sale)
+    }
+
     /// Names the first items that were created, each price that was changed, and each item that went on sale or off sale.
     pub fn changes(&self, kind: Kind) -> impl Iterator<Item = String> {
         let created = (kind == Kind::Items && self.new > 0).then(|| self.created_line());

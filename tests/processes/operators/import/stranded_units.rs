@@ -60,6 +60,21 @@ fn a_product_that_returns_with_a_new_sku_gets_the_units_of_its_old_item() {
 }
 
 #[test]
+fn an_archived_product_s_units_are_noted_in_the_run_that_creates_or_publishes_another() {
+    let shop = Shop::start();
+    let old = |status: &str| format!("{SHOPIFY}small-bowl,Small bowl,{status},,OLD,10,5\n");
+    let with_new = |status: &str| format!("{}bowl,Bowl,{status},,NEW,10,5\n", old("archived"));
+    let note = r#"unpublished in the file: "OLD" with 7 available units plus 3 committed units. Only if"#;
+    shop.accepts(OPENING, &old("active"));
+    shop.commit("paid", "OLD", 3);
+    assert!(!shop.accepts(&format!("{JOB} --dry-run"), &old("archived")).contains("unpublished"));
+    for status in ["draft", "active"] {
+        shop.notes(JOB, &with_new(status), note);
+        assert!(!shop.accepts(JOB, &with_new(status)).contains("unpublished"));
+    }
+}
+
+#[test]
 fn a_product_that_gets_variations_passes_its_units_on_to_one_of_them() {
     let shop = Shop::start();
     let header = "ID,Type,SKU,Published,Stock,Regular price,Parent";
@@ -113,7 +128,7 @@ fn swapped_skus_are_reported_until_staff_have_renamed_both_items() {
         kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", no stock, name from "Title", in EUR
         kassa: row 2: "TEE-2" is named "Tee - M" in kassa, but "Tee - S" in the file, and has 15 available units
         kassa: row 3: "TEE-1" is named "Tee - S" in kassa, but "Tee - M" in the file, and has 5 available units plus 3 committed units
-        kassa: an item with another name in the file has a new title, or its SKU now means another product. For the same product, rename the item in the office or with PUT /v1/items/{sku}. For another product, keep the item off sale until you have taken these steps. First ship or cancel its open orders, since their packing slips would show the new name, and those of the new product's earlier item, since a count would include their units. Then rename the item, and count it in the office or with PUT /v1/items/{sku}/adjustments/{id}. --column name= turns this check off, and new items then get no name. To rename all items at once, give --column name="Title" for one run only
+        kassa: an item with another name in the file has a new title, or its SKU now means another product. For the same product, rename the item in the office or with PUT /v1/items/{sku}. For another product, keep the item off sale until you have taken these steps. First ship or cancel its open orders, and those of the new product's earlier item, since a count would include their units. Orders from before the change are for the old product, but those since the change may be for the new one, so check each order's time and price, whatever its packing slip says. Then rename the item, and count it in the office or with PUT /v1/items/{sku}/adjustments/{id}. --column name= turns this check off, and new items then get no name. To rename all items at once, give --column name="Title" for one run only
     "#]].assert_eq(&said);
     shop.put("customers/buyer/orders/paid/shipments/1", "{}");
     for (sku, name, count) in [("TEE-1", "Tee - M", 15), ("TEE-2", "Tee - S", 5)] {
@@ -145,7 +160,7 @@ fn the_run_that_renames_all_items_reports_a_swap() {
         kassa: price of "TEE-1" in EUR: from 25 to 26
         kassa: row 2: "TEE-2" is renamed from "Tee - M" to "Tee - S", and has 15 available units
         kassa: row 3: "TEE-1" is renamed from "Tee - S" to "Tee - M", and has 5 available units plus 3 committed units
-        kassa: no later run reports a renamed item. If its SKU now means another product, keep the item off sale until you have taken these steps. First ship or cancel its open orders, which are for the old product although their packing slips show the new name, and those of the new product's earlier item, since a count would include their units. Then count the item in the office or with PUT /v1/items/{sku}/adjustments/{id}
+        kassa: no later run reports a renamed item. If its SKU now means another product, keep the item off sale until you have taken these steps. First ship or cancel its open orders, and those of the new product's earlier item, since a count would include their units. Orders from before the change are for the old product, but those since the change may be for the new one, so check each order's time and price, whatever its packing slip says. Then count the item in the office or with PUT /v1/items/{sku}/adjustments/{id}
     "#]].assert_eq(&said);
     shop.accepts(JOB, &swapped);
 }

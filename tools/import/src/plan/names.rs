@@ -13,6 +13,11 @@ use crate::report::{Message, Severity, quote};
 use crate::row::{Origin, Row, Wanted};
 use crate::spelling::{fold_name, one_line};
 use kassa_contract::level::Level;
+use kassa_contract::text;
+
+/// A customer who orders after the SKU has changed has seen the new product, and may have paid its price.
+const WHICH_PRODUCT: &str = "Orders from before the change are for the old product, but those since the change may be for \
+                             the new one, so check each order's time and price, whatever its packing slip says";
 
 impl Case<'_> {
     pub(super) fn plan_name(&self, row: &Row, name: &Wanted<String>, writes: &mut Writes) -> Decided<()> {
@@ -52,7 +57,9 @@ impl Case<'_> {
     ) -> Decided<()> {
         let has_units = item.total().on_hand > 0;
         let may_be_other_product = fold_name(current) != fold_name(&name.value);
-        let [sku, old, new] = [self.id, current, &name.value].map(quote);
+        let sku = quote(self.id);
+        // Long names may differ only at their ends, so they are not shortened.
+        let [old, new] = [current, &name.value].map(text::quote);
         // The text names the item, so that each gets a line of its own.
         let report = |finding: String, advice: String| {
             let text = format!("{sku} {finding}, and has {}", item.describe_units());
@@ -75,9 +82,9 @@ impl Case<'_> {
         format!(
             "an item with another name in the file has a new title, or its SKU now means another product. For the same \
              product, rename the item {BY_HAND}. For another product, keep the item off sale until you have taken these \
-             steps. First ship or cancel its open orders, since their packing slips would show the new name, and those of \
-             the new product's earlier item, since a count would include their units. Then rename the item, and count it \
-             {BY_ADJUSTMENT}. --column name= turns this check off, and new items then get no name. To rename all items at \
+             steps. First ship or cancel its open orders, and those of the new product's earlier item, since a count would \
+             include their units. {WHICH_PRODUCT}. Then rename the item, and count it {BY_ADJUSTMENT}. \
+             --column name= turns this check off, and new items then get no name. To rename all items at \
              once, give {} for one run only",
             self.renaming_flag()
         )
@@ -92,8 +99,7 @@ impl Case<'_> {
 fn advice_after_renaming() -> String {
     format!(
         "no later run reports a renamed item. If its SKU now means another product, keep the item off sale until you have \
-         taken these steps. First ship or cancel its open orders, which are for the old product although their packing \
-         slips show the new name, and those of the new product's earlier item, since a count would include their units. \
-         Then count the item {BY_ADJUSTMENT}"
+         taken these steps. First ship or cancel its open orders, and those of the new product's earlier item, since a \
+         count would include their units. {WHICH_PRODUCT}. Then count the item {BY_ADJUSTMENT}"
     )
 }

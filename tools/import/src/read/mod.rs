@@ -79,11 +79,13 @@ pub struct Table<'a> {
     links: Links,
 }
 
-/// The hashes of the ids that any row names, even a skipped or wrong one. Both lists are sorted.
+/// The hashes of the ids that any row names, even a skipped or wrong one. Each list is sorted.
 #[derive(Default)]
 struct NamedIds {
     of_parents: Vec<u128>,
     of_other_rows: Vec<u128>,
+    /// Those of the other ids whose rows are all unpublished.
+    unpublished: Vec<u128>,
 }
 
 impl<'a> Table<'a> {
@@ -114,6 +116,8 @@ impl<'a> Table<'a> {
             wrong_ids.extend(wrong_id);
             if let Some(ids) = &mut named_ids {
                 if is_parent { &mut ids.of_parents } else { &mut ids.of_other_rows }.extend(named_id);
+                let is_unpublished = !is_parent && !rows.is_empty() && rows.iter().all(|row| row.is_unsold);
+                ids.unpublished.extend(named_id.filter(|_| is_unpublished));
             }
             rows_without_id.extend(row_without_id);
             has_slash |=
@@ -128,6 +132,7 @@ impl<'a> Table<'a> {
         if let Some(ids) = &mut named_ids {
             ids.of_parents.sort_unstable();
             ids.of_other_rows.sort_unstable();
+            ids.unpublished.sort_unstable();
         }
         Ok(Self {
             source,
@@ -205,6 +210,11 @@ impl<'a> Table<'a> {
         self.named_ids
             .as_ref()
             .is_some_and(|ids| has_id(&ids.of_parents, id) && !has_id(&ids.of_other_rows, id))
+    }
+
+    /// Whether the file is a whole catalogue, and has only unpublished products with this id.
+    pub(crate) fn is_unpublished(&self, id: &str) -> bool {
+        self.named_ids.as_ref().is_some_and(|ids| has_id(&ids.unpublished, id))
     }
 
     pub(crate) fn status_columns(&self) -> String {

@@ -21,6 +21,17 @@ fn an_item_with_another_name_is_reported_and_gets_the_rest_of_its_row() {
 }
 
 #[test]
+fn long_names_are_printed_whole() {
+    let start = "x".repeat(200);
+    let names = format!(r#"reported: is named "{start}S" in kassa, but "{start}M" in the file"#);
+    check(
+        NIGHTLY,
+        SHOPIFY,
+        &[(&format!("item A, named {start}S"), &format!("a,{start}M,active,A,5"), &names)],
+    );
+}
+
+#[test]
 fn an_item_takes_the_name_if_it_has_none_or_is_a_draft_without_units() {
     let draft = "a,Cup,draft,A,5";
     let table = [

@@ -26,7 +26,11 @@ fn an_item_on_sale_that_no_row_names_is_reported_and_does_not_change() {
 #[test]
 fn the_first_50_items_that_are_off_sale_with_units_and_no_row_are_named() {
     let note = |events: &str, flags: &str| {
-        Shop::after(events).plan(flags, &format!("{SHOPIFY}\nb,draft,,B,5\n")).unlisted.note_idle_units()
+        Shop::after(events)
+            .plan(flags, &format!("{SHOPIFY}\nb,draft,,B,5\n"))
+            .unlisted
+            .note_stranded_units(false)
+            .next()
     };
     let archived = "item A, adjust 9, recall";
     assert!(
@@ -48,7 +52,7 @@ fn the_units_of_a_parent_are_noted_unless_a_variation_has_its_sku() {
     let is_noted = |flags: &str, rows: &str| {
         let plan =
             Shop::after("item A, adjust 9, recall").plan(flags, &format!("{WOOCOMMERCE},Parent\n{rows}"));
-        plan.unlisted.note_idle_units().is_some()
+        plan.unlisted.note_stranded_units(false).next().is_some()
     };
     for flags in [NIGHTLY, "--for-sale=all"] {
         assert!(is_noted(flags, "1,variable,A,1,,\n2,variation,B,1,5,A\n"), "{flags}");

@@ -16,8 +16,8 @@ use std::net::SocketAddr;
 /// The largest handshake frame. It has room for a [`Hello`] that describes a hundred disks and all settings.
 pub const HELLO_BYTES_MAX: usize = 128 << 10;
 
-/// The key in [`Terms`] for the cluster level that the sender's disk requires. A kassa that supports only level 1 does not
-/// know this key, and so refuses the sender. Later releases compare the value with the highest level that they support.
+/// The key in [`Terms`] for the cluster level that the sender's disk requires. The receiver compares it with the highest
+/// level that it supports.
 const LEVEL: &str = "level";
 /// The key in [`Terms`] for the voters of the cluster group, as the sender knows them. Only a cluster with zones uses this
 /// key, so no kassa below level 4 gets it. Pods need not agree on the value.
@@ -157,26 +157,22 @@ impl Terms {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// Adds the cluster level that this pod's disk requires. Level 1 is left out, because kassa 0.1.0 refuses a peer that
-    /// sends an unknown key.
+    /// Adds the cluster level that this pod's disk requires.
     #[must_use]
     pub fn at(mut self, level: Level) -> Self {
-        if level > Level::FIRST {
-            self.0.insert(LEVEL.to_owned(), level.to_string());
-        }
+        self.0.insert(LEVEL.to_owned(), level.to_string());
         self
     }
 
-    /// The cluster level that the sender's disk requires. A value that cannot be parsed is assumed to come from a much newer
-    /// release, and counts as the highest possible level.
+    /// The cluster level that the sender's disk requires. Releases up to 0.12.0 leave out level 1. A value that cannot be parsed
+    /// is assumed to come from a much newer release, and counts as the highest possible level.
     #[must_use]
     pub fn level(&self) -> Level {
         let number = |value: &String| value.split(' ').next()?.parse().ok();
         self.0.get(LEVEL).map_or(Level::FIRST, |value| Level(number(value).unwrap_or(u8::MAX)))
     }
 
-    /// Says whether this pod has left its cluster, and holds none of the shop's data. Call this after [`Self::at`]. A pod at
-    /// level 1 cannot say so.
+    /// Says whether this pod has left its cluster, and holds none of the shop's data. Call this after [`Self::at`].
     #[must_use]
     pub fn having_left(mut self, has_left: bool) -> Self {
         if let Some(value) = self.0.get_mut(LEVEL) {
@@ -355,10 +351,11 @@ mod tests {
             let hello = hello(1, 11, &[(0, 10), (1, 11)]);
             Hello { terms: hello.terms.clone().at(level), ..hello }
         };
-        assert_eq!(at(Level::FIRST), hello(1, 11, &[(0, 10), (1, 11)]), "level 1 has no term");
+        assert_eq!(hello(1, 11, &[]).terms.level(), Level::FIRST, "a missing level is the first");
+        assert_eq!(refusal(&at(Level::FIRST)), "welcome");
         assert_eq!(at(Level::HIGHEST).terms.level(), Level::HIGHEST);
         assert_eq!(refusal(&at(Level::HIGHEST)), "welcome");
-        expect!["its cluster is at level 200, and this kassa supports up to level 6: start this pod with a newer kassa"]
+        expect!["its cluster is at level 200, and this kassa supports up to level 7: start this pod with a newer kassa"]
             .assert_eq(&refusal(&at(Level(200))));
     }
 
@@ -370,7 +367,7 @@ mod tests {
         assert!(left.0.keys().eq(member.0.keys()));
         assert_eq!((left.level(), member.check(&left)), (Level::HIGHEST, Ok(())));
         assert_eq!(left.having_left(false), member);
-        assert_eq!(Terms::default().at(Level::FIRST).having_left(true), Terms::default());
+        assert!(Terms::default().at(Level::FIRST).having_left(true).has_left());
     }
 
     #[test]

@@ -17,12 +17,12 @@
 //!   an attempt of [`init`]. Every starting pod uses it for the [`roll_call`], which checks that its disk is up to date.
 //! - [`Links`]: the event loop's interface. `outgoing` and `incoming` are the two ends of a link, and [`frame`] is the codec.
 //!   `stall` decides when a link that sends nothing is cut.
-//! - `handshake_limit` bounds concurrent handshakes, `breaks` notices a link that keeps breaking, `log_throttle` drops repeated
+//! - `handshake_limit` bounds concurrent handshakes, `flapping` notices a link that keeps breaking, `log_throttle` drops repeated
 //!   warnings, and [`faults`] injects faults.
 
 pub mod address;
-mod breaks;
 pub mod faults;
+mod flapping;
 pub mod formation;
 pub mod formed;
 pub mod frame;

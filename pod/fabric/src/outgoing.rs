@@ -5,8 +5,8 @@
 //! closes, and dials again.
 
 use super::address::{Address, Call};
-use super::breaks::Breaks;
 use super::faults::{LinkFault, until};
+use super::flapping::Flapping;
 use super::handshake::{Dialed, LinkError};
 use super::hello::Hello;
 use super::log_throttle::LogThrottle;
@@ -53,7 +53,7 @@ struct Wire {
     cut: Option<LinkError>,
     /// Why the last dial failed.
     error: Option<String>,
-    breaks: Breaks,
+    flapping: Flapping,
 }
 
 #[derive(Debug)]
@@ -149,7 +149,7 @@ impl Outgoing {
 
     /// Why the link last broke, if it keeps breaking.
     pub fn keeps_breaking(&self) -> Option<String> {
-        self.wire.lock().breaks.keeps_breaking(Instant::now())
+        self.wire.lock().flapping.keeps_breaking(Instant::now())
     }
 
     /// Wakes the dialing task at once, for a peer that has rejoined the cluster.
@@ -198,7 +198,7 @@ impl Outgoing {
                     info!(peer = %self.peer, "link up");
                     let why = self.keep(&shared, dialed).await;
                     info!(peer = %self.peer, "link down: {why}");
-                    self.wire.lock().breaks.note_down(Instant::now(), &why);
+                    self.wire.lock().flapping.note_down(Instant::now(), &why);
                     throttle.forget();
                     if began.elapsed() >= SETTLED_AFTER {
                         backoff.reset();
@@ -209,7 +209,7 @@ impl Outgoing {
                     throttle.warn(&line, &line);
                     let mut wire = self.wire.lock();
                     wire.error = Some(format!("{}: {error}", self.address));
-                    wire.breaks.note_failed_dial();
+                    wire.flapping.note_failed_dial();
                 }
             }
             tokio::select! {
@@ -241,7 +241,7 @@ impl Outgoing {
             let (stream, boot, since) = (stream.clone(), theirs.boot, Instant::now());
             wire.up = Some(Up { link, stream, sealer, boot, since });
             (wire.cut, wire.error) = (None, None);
-            wire.breaks.note_up(boot);
+            wire.flapping.note_up(boot);
             self.address.forget_seen();
         }
         // Check again that the peer has the right disk. When the cluster replaces a peer's disk, this pod cuts the link in

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 /// shard.
 pub const HISTORY_BYTES_MAX: usize = 1 << 20;
 /// Chosen entries that are already in a checkpoint are kept only up to `history_bytes_max` divided by this. That is
-/// enough for a new leader to serve a peer that was up to date. A leader keeps more on demand: see `retention`.
+/// enough for a new leader to serve a peer that was up to date. A leader keeps more on demand: see `kept`.
 const CHECKPOINTED_PART: usize = 4;
 
 #[derive(Clone, Debug, Hash)]

@@ -51,6 +51,7 @@ mod election;
 mod force;
 mod handover;
 mod history;
+mod kept;
 mod leader;
 mod learner;
 mod log;
@@ -59,7 +60,6 @@ mod peers;
 mod quiet;
 mod quorum_reads;
 mod reads;
-mod retention;
 mod stream;
 
 pub use log::HISTORY_BYTES_MAX;

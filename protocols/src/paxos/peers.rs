@@ -1,7 +1,7 @@
 //! A replica's peers: the other members named in its log, and the learners.
 
 use super::Replica;
-use super::retention::Kept;
+use super::kept::Kept;
 use crate::ids::{Member, PodId};
 use crate::time::{Span, Time};
 

@@ -181,7 +181,7 @@ impl Compactor {
             self.replaced.delete_leftovers(&self.tree)?;
         }
         self.garbage.note_changes();
-        // Snapshots wait for the room that level 0 takes in the reserve, and for the room that merges have claimed.
+        // Snapshots wait for the room that level 0 takes in the headroom, and for the room that merges have claimed.
         let lacks_room = self.space().room_for_snapshots() == 0;
         if lacks_room {
             self.hurry_down_to(LAST);
@@ -220,7 +220,7 @@ impl Compactor {
 
     /// Empties level 0. fjall halts all writes if that level grows, so this is never refused for long.
     ///
-    /// The reserve has room for this merge, unless other files have taken it. The runs then move down unmerged.
+    /// The headroom has room for this merge, unless other files have taken it. The runs then move down unmerged.
     fn merge_first_level(&self) -> fjall::Result<()> {
         let fits = || self.tree.first_merge_bytes() <= self.space().free;
         if !fits() {
@@ -272,20 +272,20 @@ impl Compactor {
 
     /// Empties a level on a short disk, if level 1 is large and cannot move down.
     ///
-    /// The reserve grows with level 1, and would leave no room for the merge that lets it move. Snapshots would wait for ever.
+    /// The headroom grows with level 1, and would leave no room for the merge that lets it move. Snapshots would wait for ever.
     fn make_way_for_level_1(&mut self) -> fjall::Result<()> {
         if self.tree.bytes(1) >= FILE_BYTES
             && self.space().is_short()
             && let Some((upper, lower)) = self.shape().smallest_neighbours()
             && self.have_merges_ended()
         {
-            self.merge_within_reserve(upper, lower)?;
+            self.merge_within_headroom(upper, lower)?;
         }
         Ok(())
     }
 
-    /// Merges two levels at full speed, if that fits with the help of the reserve. Says whether they are merged.
-    fn merge_within_reserve(&mut self, upper: usize, lower: usize) -> fjall::Result<bool> {
+    /// Merges two levels at full speed, if that fits with the help of the headroom. Says whether they are merged.
+    fn merge_within_headroom(&mut self, upper: usize, lower: usize) -> fjall::Result<bool> {
         let bytes = self.tree.bytes(upper) + self.tree.bytes(lower);
         if !self.replaced.is_empty() || bytes > self.space().room_for(Priority::Urgent) {
             return Ok(false);

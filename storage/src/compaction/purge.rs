@@ -57,7 +57,7 @@ impl Compactor {
             self.pinned = None;
             return Ok(());
         };
-        // The reserve may be used for one file only, so the file that was replaced last must have left the disk.
+        // The headroom may be used for one file only, so the file that was replaced last must have left the disk.
         if bytes > self.space().room_for(Priority::Routine) && !self.replaced.is_empty() {
             return Ok(());
         }
@@ -107,7 +107,7 @@ impl Compactor {
     /// Says whether a level between level 1 and `level` is empty. If none is, tries to empty level 2 into level 1.
     fn has_empty_level_above(&mut self, level: usize) -> fjall::Result<bool> {
         let has_empty_level = |tree: &Tree| (2..level).any(|above| tree.runs(above) == 0);
-        if !has_empty_level(&self.tree) && self.merge_within_reserve(1, 2)? {
+        if !has_empty_level(&self.tree) && self.merge_within_headroom(1, 2)? {
             self.tree.move_runs(2, 1)?;
         }
         Ok(has_empty_level(&self.tree))

@@ -2,12 +2,12 @@
 //!
 //! The free space goes to these uses, the most important first:
 //!
-//! 1. The *reserve* is for the writes that cannot be refused: journals, flushes, and the merges of level 0.
-//! 2. Each other merge *claims* the bytes that it will write. It begins only if they fit beside the reserve and the other claims.
+//! 1. The *headroom* is for the writes that cannot be refused: journals, flushes, and the merges of level 0.
+//! 2. Each other merge *claims* the bytes that it will write. It begins only if they fit beside the headroom and the other claims.
 //! 3. Snapshots get the rest.
 //!
-//! An *urgent* merge may use the reserve too, because it runs at full speed, and leaves more room than it found. A purge is
-//! urgent, and so is the merge that makes way for level 1, after which the reserve is smaller.
+//! An *urgent* merge may use the headroom too, because it runs at full speed, and leaves more room than it found. A purge is
+//! urgent, and so is the merge that makes way for level 1, after which the headroom is smaller.
 
 use super::policy::FILE_BYTES;
 use super::tree::Tree;
@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-/// The part of the reserve that even an urgent merge leaves free, for the pod's log and for what the stores write meanwhile.
+/// The part of the headroom that even an urgent merge leaves free, for the pod's log and for what the stores write meanwhile.
 pub const FREE_BYTES_MIN: u64 = 32 << 20;
 /// The size that a store's journal reaches. fjall begins a new one at the first flush above 64 MB.
 const JOURNAL_BYTES: u64 = 72 << 20;
@@ -39,11 +39,11 @@ pub struct Room {
 #[derive(Clone, Copy, Debug)]
 pub struct Space {
     pub free: u64,
-    pub reserve: u64,
+    pub headroom: u64,
     claimed: u64,
 }
 
-/// Whether a merge may use the reserve.
+/// Whether a merge may use the headroom.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Priority {
     Routine,
@@ -63,17 +63,17 @@ pub fn free_bytes(dir: &Path) -> u64 {
 }
 
 impl Room {
-    /// Counts a store towards the reserve for as long as its `tree` exists.
+    /// Counts a store towards the headroom for as long as its `tree` exists.
     pub(super) fn add(&self, tree: &Arc<Tree>) {
         self.stores.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::downgrade(tree));
     }
 
     /// The account of the disk that holds `dir`.
     pub(crate) fn space(&self, dir: &Path) -> Space {
-        let of_stores: u64 = self.trees().iter().map(|tree| reserve_of(tree)).sum();
+        let of_stores: u64 = self.trees().iter().map(|tree| headroom_of(tree)).sum();
         Space {
             free: self.free_bytes(dir),
-            reserve: FREE_BYTES_MIN + of_stores,
+            headroom: FREE_BYTES_MIN + of_stores,
             claimed: self.claimed_bytes.load(Relaxed),
         }
     }
@@ -106,7 +106,7 @@ impl Room {
 }
 
 /// What a store may yet write without asking: the rest of its journal, its memtables, and the next merge of level 0.
-fn reserve_of(tree: &Tree) -> u64 {
+fn headroom_of(tree: &Tree) -> u64 {
     let files = fs::read_dir(&tree.dir).into_iter().flatten().flatten();
     let journals = files.filter(|file| file.file_name().to_str().and_then(journal_number).is_some());
     // A journal has its full length from the start, but takes only the blocks that are written.
@@ -131,7 +131,7 @@ impl Space {
 
     const fn kept_free_by(&self, priority: Priority) -> u64 {
         match priority {
-            Priority::Routine => self.reserve,
+            Priority::Routine => self.headroom,
             Priority::Urgent => FREE_BYTES_MIN,
         }
     }

@@ -44,7 +44,7 @@ fn leave_free(compactor: &Compactor, bytes: u64) {
 
 /// Sizes the disk so that it now has this much room for merges.
 fn leave_room(compactor: &Compactor, bytes: u64) {
-    leave_free(compactor, compactor.space().reserve + bytes);
+    leave_free(compactor, compactor.space().headroom + bytes);
 }
 
 /// Each run overwrites and deletes older records, while merges run, are interrupted, or lack disk space.

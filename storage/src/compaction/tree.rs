@@ -56,7 +56,7 @@ impl Tree {
         (self.bytes(0) + self.bytes(1)) / 8 * 9
     }
 
-    /// Whether level 0 adds so much to the reserve that a short disk should have it merged, however few files it has.
+    /// Whether level 0 adds so much to the headroom that a short disk should have it merged, however few files it has.
     pub fn is_first_level_large(&self) -> bool {
         self.bytes(0) >= FILE_BYTES / 2
     }

@@ -33,8 +33,8 @@
 mod adopted;
 mod cluster;
 mod golden;
+mod kept;
 mod majorities;
 mod oracle;
 mod paced;
 mod random;
-mod retention;

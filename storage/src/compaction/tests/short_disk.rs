@@ -27,7 +27,7 @@ fn with_runs(dir: &Path, levels: &[usize], keys: u32) -> (Store, Compactor) {
     (store, compactor)
 }
 
-/// Sizes the disk so that only a purge has room, which may use most of the reserve.
+/// Sizes the disk so that only a purge has room, which may use most of the headroom.
 fn leave_room_for_purge(compactor: &Compactor, bytes: u64) {
     leave_free(compactor, room::FREE_BYTES_MIN + bytes);
 }
@@ -144,10 +144,10 @@ fn the_merge_of_one_store_takes_room_from_the_others_and_from_snapshots() {
 }
 
 #[test]
-fn the_reserve_grows_with_the_next_merge_of_level_0() {
+fn the_headroom_grows_with_the_next_merge_of_level_0() {
     let directory = tempfile::tempdir().unwrap();
     let (store, compactor) = with_runs(directory.path(), &[6], 1);
-    let needs = |compactor: &Compactor| compactor.space().reserve;
+    let needs = |compactor: &Compactor| compactor.space().headroom;
     add_run_to(&store, &compactor, 1, &[0], 160, 2);
     let with_level_1 = needs(&compactor);
     compactor.tree.move_runs(1, 5).unwrap();
@@ -182,7 +182,7 @@ fn a_merge_runs_at_full_speed_once_snapshots_lack_room() {
     assert!(hurry.load(Relaxed));
 }
 
-/// Level 1 takes 72 MiB, and the others 3 MiB each. The reserve leaves no room to merge any of them.
+/// Level 1 takes 72 MiB, and the others 3 MiB each. The headroom leaves no room to merge any of them.
 #[test]
 fn a_large_level_1_does_not_keep_snapshots_waiting() {
     for levels in [&[6, 5, 4, 3][..], &[6, 5, 4, 3, 2], &[6, 5, 4, 3, 3]] {
@@ -222,7 +222,7 @@ fn a_merge_that_is_given_up_deletes_its_files_and_waits_for_more_room() {
 }
 
 #[test]
-fn level_0_moves_down_unmerged_if_other_files_have_taken_the_reserve() {
+fn level_0_moves_down_unmerged_if_other_files_have_taken_the_headroom() {
     for levels in [&[6, 0, 0, 0][..], &[6, 1, 0, 0], &[6, 5, 4, 3, 2, 1, 0, 0]] {
         let directory = tempfile::tempdir().unwrap();
         let (store, mut compactor) = with_runs(directory.path(), levels, 16);

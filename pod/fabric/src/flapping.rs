@@ -11,13 +11,13 @@ const WITHIN: Duration = Duration::from_secs(30);
 
 /// The latest breaks of the link to one peer.
 #[derive(Debug, Default)]
-pub struct Breaks {
+pub struct Flapping {
     /// The id of the peer's process. The breaks of a peer that keeps restarting say nothing about the network.
     boot: u64,
     latest: VecDeque<(Instant, String)>,
 }
 
-impl Breaks {
+impl Flapping {
     /// Records that a link to the process `boot` has come up.
     pub fn note_up(&mut self, boot: u64) {
         if std::mem::replace(&mut self.boot, boot) != boot {
@@ -51,12 +51,12 @@ mod tests {
 
     /// Each link is the process that it leads to, and the second in which it breaks.
     fn keeps_breaking(links: &[(u64, u64)], why: &LinkError, now_s: u64) -> bool {
-        let (mut breaks, start) = (Breaks::default(), Instant::now());
+        let (mut flapping, start) = (Flapping::default(), Instant::now());
         for &(boot, at_s) in links {
-            breaks.note_up(boot);
-            breaks.note_down(start + Duration::from_secs(at_s), why);
+            flapping.note_up(boot);
+            flapping.note_down(start + Duration::from_secs(at_s), why);
         }
-        breaks.keeps_breaking(start + Duration::from_secs(now_s)).is_some()
+        flapping.keeps_breaking(start + Duration::from_secs(now_s)).is_some()
     }
 
     #[test]
@@ -72,12 +72,12 @@ mod tests {
 
     #[test]
     fn outages_do_not_add_up() {
-        let (mut breaks, now) = (Breaks::default(), Instant::now());
+        let (mut flapping, now) = (Flapping::default(), Instant::now());
         for _ in 0..TIMES {
-            breaks.note_failed_dial();
-            breaks.note_up(7);
-            breaks.note_down(now, &LinkError::Closed);
+            flapping.note_failed_dial();
+            flapping.note_up(7);
+            flapping.note_down(now, &LinkError::Closed);
         }
-        assert_eq!(breaks.keeps_breaking(now), None);
+        assert_eq!(flapping.keeps_breaking(now), None);
     }
 }

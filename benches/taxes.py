@@ -2,7 +2,8 @@
 """Measures tax by rate, on three pods behind nginx.
 
 `purchases` compares purchases with rates against the same purchases without, in alternating runs. `month` fills a month with
-orders, and runs its report and its export with 256 MiB, on the cluster and on a backup. That needs the right to make a cgroup.
+orders, and runs its report, its quarter's report and its export with 256 MiB, on the cluster and on a backup.
+That needs the right to make a cgroup.
 Examples:
   benches/taxes.py target/release/kassa purchases
   benches/taxes.py target/release/kassa purchases --rows 1 --orders 20000
@@ -82,14 +83,20 @@ def compare_purchases(cluster: Cluster, arguments: argparse.Namespace) -> None:
 
 
 def measure_month(cluster: Cluster, arguments: argparse.Namespace) -> None:
-    month = f"{datetime.now(UTC):%Y-%m}"
+    now = datetime.now(UTC)
+    month = f"{now:%Y-%m}"
+    commands = [
+        ["report", f"--month={month}", "--zone=UTC"],
+        ["report", f"--quarter={now.year}-Q{(now.month + 2) // 3}", "--zone=UTC"],
+        ["export", "taxes", f"--from={month}-01 UTC"],
+    ]
     buy(cluster, range(arguments.orders), arguments.rows, has_rates=True)
     print(cluster.run("report", f"--month={month}", "--zone=UTC"))
     backup = str(cluster.data.parent / "backup")
     cluster.run("backup", backup)
     for name, source in [("cluster", f"--data={cluster.data}"), ("backup", backup)]:
-        for command in [["report", f"--month={month}", "--zone=UTC"], ["export", "taxes", f"--from={month}-01 UTC"]]:
-            print(f"{command[0]} from the {name}: {run_capped([cluster.program, *command, source])}", flush=True)
+        for command in commands:
+            print(f"{command[0]} {command[1]} from the {name}: {run_capped([cluster.program, *command, source])}", flush=True)
 
 
 def main() -> None:

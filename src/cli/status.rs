@@ -105,7 +105,8 @@ fn text(survey: &Survey, problems: &[String], each_shard: bool) -> String {
     let replicas = planner(&statuses).and_then(|planner| planner.plan.replicas());
     parts.extend(replicas.and_then(loss::warning).map(str::to_owned));
     let warnings = of_lookups(&statuses).into_iter().chain(zones::findings(&statuses));
-    parts.extend(warnings.map(|finding| format!("warning: {}", finding.what)));
+    let warnings = warnings.map(|finding| finding.what).chain(survey.ledger_ahead.clone());
+    parts.extend(warnings.map(|what| format!("warning: {what}")));
     parts.extend(Builds::of(&statuses).lines());
     parts.extend(zones::layout(&statuses));
     parts.extend(verdict::locks(&statuses));
@@ -178,7 +179,7 @@ mod tests {
     pub(super) fn survey(pods: Vec<Status>, silent: Option<Broken>) -> Survey {
         let answering = pods.into_iter().map(|status| Asked { url: "http://x".into(), answer: Ok(status) });
         let silent = silent.map(|why| Asked { url: "http://y".into(), answer: Err(NoStatus::Silent(why)) });
-        Survey { asked: answering.chain(silent).collect(), reports: Vec::new() }
+        Survey { asked: answering.chain(silent).collect(), reports: Vec::new(), ledger_ahead: None }
     }
 
     #[test]

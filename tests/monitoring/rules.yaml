@@ -180,6 +180,22 @@ tests:
       - {alertname: KassaWebhooksDown, eval_time: 19m, exp_alerts: *webhooks_down}
       - {alertname: KassaWebhooksDown, eval_time: 21m, exp_alerts: []}
 
+  - name: the ledger is a minute ahead, and then an hour, until the clocks catch up
+    interval: 1m
+    input_series:
+      - {series: 'kassa_ledger_time_ahead_seconds{job="kassa", instance="a"}', values: 60x4 3600x4 0x4}
+    alert_rule_test:
+      - {alertname: KassaLedgerAhead, eval_time: 4m, exp_alerts: []}
+      - alertname: KassaLedgerAhead
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: kassa, severity: warning}
+            exp_annotations:
+              summary: The ledger's time is 1h 0m 0s ahead of the clocks
+              description: New sales count at that later time, so reports and tax returns lack them.
+              runbook: docs/troubleshooting.md#kassaledgerahead
+      - {alertname: KassaLedgerAhead, eval_time: 11m, exp_alerts: []}
+
   - name: the backup stops after five minutes, and goes on after half an hour; one pod has not heard of it
     interval: 1m
     input_series:

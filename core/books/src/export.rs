@@ -10,11 +10,13 @@ mod entries;
 mod facts;
 mod lookups;
 mod orders;
+mod sales;
 mod taxes;
 
 pub use accounts::each_account;
 pub use entries::{EntryRow, each_entry_row};
 pub use orders::{each_order, each_shipped_order};
+pub(crate) use sales::{Sale, each_with_sale};
 pub use taxes::{TaxRow, each_tax_row};
 
 use super::cut::Settled;

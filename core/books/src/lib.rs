@@ -22,6 +22,7 @@ pub mod cursor;
 pub mod cut;
 pub mod export;
 pub mod feed;
+pub mod gaps;
 mod orders;
 pub mod pages;
 pub mod period;

@@ -1,13 +1,17 @@
-//! The sums of a day or a month. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
+//! The sums of a day, a month or a quarter. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
 
 mod debts;
+mod quarters;
 mod taxes;
 mod voids;
 
+pub use quarters::{Quarter, TaxesByQuarter};
 pub use taxes::{TaxGroup, TaxSums, TaxTable, Taxed};
 pub use voids::{VoidedRefunds, Voids};
 
 use super::{Cluster, Result, heads, read, seek, shards_of};
+use crate::export::each_with_sale;
+use jiff::tz::TimeZone;
 use kassa_contract::currency::Currency;
 use kassa_contract::debts::Parts;
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
@@ -41,6 +45,8 @@ pub struct Report {
     pub units_shipped: u128,
     pub currencies: BTreeMap<Currency, Sums>,
     pub taxes: TaxTable,
+    /// Empty unless the report was asked to split its table of tax.
+    pub taxes_by_quarter: TaxesByQuarter,
     pub debts: ByCurrency<DebtSums>,
 }
 
@@ -164,13 +170,15 @@ impl Report {
     }
 }
 
-/// Closes a cut, and sums its entries within `times`. `progress` gets the shards done and their total.
+/// Closes a cut, and sums its entries within `times`. With `quarters_in`, the table of tax is also split by the
+/// quarter of each sale in that zone. `progress` gets the shards done and their total.
 ///
 /// # Errors
 /// If a shard does not answer, or its ledger is damaged.
 pub async fn report(
     cluster: &impl Cluster,
     times: Range<LedgerTime>,
+    quarters_in: Option<&TimeZone>,
     mut progress: impl FnMut(u64, u64),
 ) -> Result<(Report, Voids)> {
     let (cut, mut voids) = (cluster.cut().await?, Voids::default());
@@ -183,15 +191,22 @@ pub async fn report(
         // Old entries may have been trimmed since the cut was taken, so report the shard's current trim time if that is
         // later.
         report.trimmed = report.trimmed.max(now.trimmed);
-        let add = |_, entry: Entry| {
+        let mut add = |entry: &Entry, sale| {
             let counts = entry.time < times.end && entry.time <= cut.time;
             if counts && let Some(posting) = entry.posting() {
                 report.add(&posting.change);
                 voids.add(&posting.change);
+                if let Some(zone) = quarters_in {
+                    report.taxes_by_quarter.add(&posting.change, sale, zone);
+                }
             }
             counts
         };
-        read(cluster, shard, from..head.end, add).await?;
+        if quarters_in.is_some() {
+            each_with_sale(cluster, shard, from..head.end, |_| true, add).await?;
+        } else {
+            read(cluster, shard, from..head.end, |_, entry| add(&entry, None)).await?;
+        }
         progress(u64::from(shard.no.0) + 1, cluster.shards().into());
     }
     Ok((report, voids))

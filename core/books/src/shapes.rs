@@ -26,8 +26,11 @@ use utoipa::openapi::{ObjectBuilder, RefOr, Schema, SchemaFormat, Type};
 /// Formats a time as RFC 3339 in UTC, with milliseconds.
 #[must_use]
 pub fn time(time: LedgerTime) -> String {
-    let stamp = i64::try_from(time.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    DateTimePrinter::new().precision(Some(3)).timestamp_to_string(&stamp.unwrap_or(Timestamp::MAX))
+    DateTimePrinter::new().precision(Some(3)).timestamp_to_string(&timestamp(time))
+}
+
+pub(crate) fn timestamp(time: LedgerTime) -> Timestamp {
+    i64::try_from(time.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or(Timestamp::MAX)
 }
 
 /// Converts a timestamp to a ledger time. Times before 1970 become zero.

@@ -3,7 +3,7 @@
 use kassa_contract::money::Money;
 use kassa_contract::orders::OrderState;
 use kassa_contract::taxes::{RatePart, TaxRate, TaxRegion};
-use kassa_shop::ledger::{CartEvent, Change, OrderEvent};
+use kassa_shop::ledger::{CartEvent, Change, Entry, OrderEvent};
 use std::borrow::Cow;
 
 /// The money of a sale, of a refund, or of a refund's void.
@@ -52,6 +52,13 @@ impl<'a> Turnover<'a> {
         } else {
             None
         }
+    }
+
+    /// Whether the entry may have a turnover. Unlike [`Self::of`], this computes no tax.
+    pub fn is_in(entry: &Entry) -> bool {
+        entry
+            .posting()
+            .is_some_and(|it| matches!(it.change, Change::Placed(_)) || Turnover::of(&it.change).is_some())
     }
 
     /// The rate, the amount and the tax of each part. Money without a rate is one part.

@@ -16,6 +16,10 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use std::collections::BTreeMap;
 
+/// A ledger counts as ahead of the clocks if it stamps new entries further in the future than this. That happens after the clocks
+/// were ahead and have been corrected, because a ledger's time never goes back.
+pub const LEDGER_AHEAD_MAX_S: u64 = 60;
+
 /// The id of an item or of a customer. The shard's module says which.
 pub type AccountId = SmolStr;
 

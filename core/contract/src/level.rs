@@ -45,6 +45,8 @@ impl Level {
     pub const TAX_RATES: Self = Self(6);
     /// The first level with invoices, payments and failed refunds, by which an order has money outstanding.
     pub const DEBTS: Self = Self(7);
+    /// The first level with lines outside tax, and at which a refund's tax has to follow its rate.
+    pub const TAX_RETURNS: Self = Self(7);
     /// The highest level that this build supports.
     pub const HIGHEST: Self = Self(7);
 

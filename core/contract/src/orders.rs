@@ -255,10 +255,9 @@ impl Order {
     /// The lowest cluster level at which all pods can read the order.
     #[must_use]
     pub fn level(&self) -> Level {
-        let (lines, refunds) =
-            (self.lines.iter().map(Line::own_level), self.refunds.iter().map(Refund::own_level));
-        lines
-            .chain(refunds)
+        (self.lines.iter().map(Line::own_level))
+            .chain(self.lines.iter().filter_map(|line| line.tax_rate.map(TaxRate::level)))
+            .chain(self.refunds.iter().map(Refund::own_level))
             .chain(self.shipments.iter().map(Shipment::own_level))
             .chain(self.payment.map(Payment::level))
             .fold(self.own_level(), Level::max)

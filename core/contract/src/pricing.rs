@@ -6,15 +6,19 @@
 //! 33 and 34.
 //!
 //! `rates` computes the tax of an order with rates, and `refunds_by_rate` splits its refunds among those rates.
-//! [`crate::debts`] says who pays.
+//! `doubt` tells when the value of a refund is uncertain, and [`crate::debts`] says who pays.
 
+mod doubt;
 mod rates;
 mod refunds_by_rate;
+
+pub use refunds_by_rate::RateRule;
 
 use crate::currency::Coin;
 use crate::money::Money;
 use crate::orders::{Line, Order, Refund, Returned};
 use crate::request::Refusal;
+use crate::taxes::TaxRate;
 use crate::v1::Declined;
 use num_bigint::BigUint;
 
@@ -26,6 +30,11 @@ impl Line {
 
     fn discounted_price(&self) -> Money {
         self.price().saturating_sub(self.discount)
+    }
+
+    /// The part of the line's price from which the order's discount may be taken. A gift card keeps its face value.
+    fn discountable_price(&self) -> Money {
+        if self.tax_rate == Some(TaxRate::NONE) { Money::ZERO } else { self.discounted_price() }
     }
 }
 
@@ -87,8 +96,15 @@ impl Order {
                 .map_err(|(field, why)| bad_amount(format!("/lines/{index}/{field}"), why))?;
         }
         self.check_coins(self.discount).map_err(|why| bad_amount("/discount", why))?;
-        let cost: Money = self.lines.iter().map(Line::discounted_price).sum();
-        if self.discount > cost {
+        let cost: Money = self.lines.iter().map(Line::discountable_price).sum();
+        if self.discount > cost && self.lines.iter().any(|line| line.tax_rate == Some(TaxRate::NONE)) {
+            let why = format!(
+                "the discount of {} is more than the lines with a percentage cost, which is {cost}: a line with the rate \
+                 \"none\" takes no share of it, so send the rest as that line's own `discount`",
+                self.discount
+            );
+            return Err(bad_amount("/discount", why));
+        } else if self.discount > cost {
             return Err(bad_amount("/discount", excess(cost)));
         }
         if let Some(coin) = self.coin().filter(|_| self.has_own_taxes) {
@@ -136,7 +152,7 @@ impl Order {
     }
 
     /// Each line's part of the total. The order's discount is spread over the lines in proportion to their discounted
-    /// prices.
+    /// prices, apart from the lines outside tax.
     ///
     /// An order without a currency has no coin to round the shares to, so its lines keep their full prices.
     #[must_use]
@@ -150,10 +166,10 @@ impl Order {
 
     /// Each line's price after its own discount and its share of the order's, without added tax.
     fn line_values(&self, coin: Coin) -> impl Iterator<Item = Money> {
-        let all_coins = coin.count(self.lines.iter().map(Line::discounted_price).sum());
+        let all_coins = coin.count(self.lines.iter().map(Line::discountable_price).sum());
         let (mut coins_so_far, mut shared_so_far) = (0, Money::ZERO);
         self.lines.iter().map(move |line| {
-            coins_so_far += coin.count(line.discounted_price());
+            coins_so_far += coin.count(line.discountable_price());
             let shared = coin.share(self.discount, coins_so_far, all_coins);
             let share = shared.saturating_sub(std::mem::replace(&mut shared_so_far, shared));
             line.discounted_price().saturating_sub(share)

@@ -24,6 +24,19 @@ pub fn quote(text: &str) -> String {
     format!("\"{}\"", escape(&text.replace('\\', r"\\").replace('"', r#"\""#)))
 }
 
+/// Whether a reader sees nothing for the character, or takes it for a plain space. The ranges are Unicode's default ignorable code
+/// points.
+#[must_use]
+pub fn is_invisible(c: char) -> bool {
+    c.is_whitespace() && c != ' '
+        || matches!(
+            u32::from(c),
+            0xad | 0x34f | 0x61c | 0x115f..=0x1160 | 0x17b4..=0x17b5 | 0x180b..=0x180f | 0x200b..=0x200f | 0x202a..=0x202e
+                | 0x2060..=0x206f | 0x3164 | 0xfe00..=0xfe0f | 0xfeff | 0xffa0 | 0xfff0..=0xfff8 | 0x1bca0..=0x1bca3
+                | 0x1d173..=0x1d17a | 0xe0000..=0xe0fff
+        )
+}
+
 /// The C0 and C1 controls, Unicode's line and paragraph separators, and the characters that reorder the text around them.
 fn is_control(c: char) -> bool {
     c.is_control()

@@ -9,7 +9,7 @@ use crate::level::Level;
 use crate::money::{Money, SignedMoney};
 use crate::orders::{
     Actor, CorrectionRequest, Fingerprint, Locator, Order, OrderName, OrderState, PaymentRequest, Purchase,
-    PurchaseLine, RefundRequest, ShipmentRequest,
+    RefundRequest, ShipmentRequest,
 };
 use kassa_protocols::ids::OpId;
 use serde::{Deserialize, Serialize};
@@ -284,6 +284,8 @@ pub enum Declined {
     ReferenceUsed(String),
     /// The refund has nothing for the provider to pay.
     NothingToFail,
+    /// The order is in doubt, so the request has to say how its amount is divided among the rates of its units.
+    TaxesNeeded,
 }
 
 impl V1Op {
@@ -297,11 +299,8 @@ impl V1Op {
             }
             AdjustStock(_, adjustment) => adjustment.own_level(),
             PutCustomer(_, Some(adjustment)) | AdjustWallet(_, adjustment) => adjustment.own_level(),
-            Purchase(purchase) => {
-                let level = purchase.own_level().max(purchase.terms.payment().level());
-                purchase.lines.iter().map(PurchaseLine::own_level).fold(level, Level::max)
-            }
-            Refund(_, refund) => refund.own_level(),
+            Purchase(purchase) => purchase.level(),
+            Refund(_, refund) => refund.level(),
             FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => Level::LEDGER,
             PutCustomer(_, None) | Capture(..) | Release(_) => Level::LEDGER,
             Ship(_, shipment) => shipment.own_level().max(Level::COMMERCE),

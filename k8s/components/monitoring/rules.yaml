@@ -133,6 +133,14 @@ spec:
             summary: "{{ $labels.instance }} takes {{ $value | humanizePercentage }} of the memory that it may"
             description: At its limit the system kills it.
             runbook: docs/troubleshooting.md#kassamemoryhigh
+        - alert: KassaLedgerAhead
+          expr: max by (job) (kassa_ledger_time_ahead_seconds{job="kassa"}) > 60
+          for: 1m
+          labels: {severity: warning}
+          annotations:
+            summary: "The ledger's time is {{ $value | humanizeDuration }} ahead of the clocks"
+            description: New sales count at that later time, so reports and tax returns lack them.
+            runbook: docs/troubleshooting.md#kassaledgerahead
         # The time is 0 in a cluster that was never backed up.
         - alert: KassaBackupOld
           expr: time() - max by (job) (kassa_backup_timestamp_seconds{job="kassa"}) > 600

@@ -14,6 +14,10 @@ use kassa_contract::v1::Declined;
 use kassa_runtime::handle::Handle;
 use kassa_shop::order::ITEMS_MAX;
 
+/// Also the message of `amount_needed` for such units.
+pub(crate) const TAXES_NEEDED: &str = "an earlier refund has no lines, or has paid more than their value, and these units have \
+    several rates: send `taxes`, with the part of their value at each rate that earlier refunds have not covered";
+
 /// Converts a successful outcome to its response. `pod` is the pod that was asked.
 ///
 /// # Errors
@@ -151,7 +155,10 @@ fn decline(why: Declined) -> Problem {
         }
         Declined::StockBehind => (Code::Overloaded, "a stock shard of this order is down or far behind; nothing was done: try again soon".to_owned()),
         Declined::ItemBusy => (Code::ItemBusy, "units of the item are being sold just now: count again soon, or send a `delta`".to_owned()),
-        Declined::BadAmount { pointer, why } => return Problem::at(Code::BadAmount, pointer, why),
+        Declined::BadAmount { pointer, why } => {
+            let code = if pointer.ends_with("/tax_region") { Code::BadBody } else { Code::BadAmount };
+            return Problem::at(code, pointer, why);
+        }
         Declined::HoldTooLong => {
             return Problem::at(Code::BadBody, "/expires_at".to_owned(), "the time is more than a week from now: send an earlier one");
         }
@@ -193,6 +200,7 @@ fn decline(why: Declined) -> Problem {
         Declined::PaymentExceedsOrder(what) => (Code::PaymentExceedsOrder, what),
         Declined::TooManyPayments(outstanding) => (Code::OrderFull, too_many_payments(outstanding)),
         Declined::ReferenceUsed(what) => (Code::ReferenceUsed, what),
+        Declined::TaxesNeeded => (Code::TaxesNeeded, TAXES_NEEDED.to_owned()),
         Declined::NothingToFail => (Code::NothingToFail, "the refund's `external_amount` is 0, so the provider has nothing to pay".to_owned()),
     };
     Problem::new(code, detail)

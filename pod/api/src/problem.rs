@@ -109,6 +109,7 @@ codes! {
     PaymentExceedsOrder = CONFLICT, "payment_exceeds_order", "Payment exceeds order";
     ReferenceUsed = CONFLICT, "reference_used", "Reference already recorded";
     NothingToFail = CONFLICT, "nothing_to_fail", "Nothing for the provider to pay";
+    TaxesNeeded = CONFLICT, "taxes_needed", "Refund needs its amount at each rate";
 }
 
 impl Code {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decimal, exact } from "../src/shared/amounts.ts";
-import { refundByRate, splitByRate } from "../src/shared/rates.ts";
+import { refundByRate } from "../src/shared/rates.ts";
 import { act, confirm, loaded, open, page, prepare, review, shop, useOffice, v1, ZONE } from "./office.js";
 import { seededRandom } from "./random.js";
 import { looksRight, press, shows } from "./shop.js";
@@ -111,6 +111,18 @@ test("a typed amount changes only its own rate, and takes no tax from a cheap li
   assert.deepEqual(await lastRefund(order), ["20 with 3.19 at 19", "107 with 7 at 7"]);
 });
 
+test("a gift card is outside tax, and a write-off reaches it last", async () => {
+  const card = { ...fee("50", "none"), sku: "gift-card" };
+  const order = await sell("gift", { lines: [card, fee("119", "19")], payment: "invoice" });
+  await shows(page, "#view", "outside tax");
+  await v1(`${order}/payments/part`, { amount: "40", via: "other", reason: "" });
+  await open(order);
+  await act("Write off", {}, "Write off €129.00?");
+  assert.deepEqual(await lastRefund(order), ["119 with 19 at 19", "10 with 0 at none"]);
+  await shows(page, ".history", "€10.00 outside tax");
+  assert.doesNotMatch(await page.locator("#view").textContent(), /none %/);
+});
+
 test("the office splits random refunds as kassa does", async () => {
   const below = seededRandom();
   for (let number = 0; number < 40; number++) {
@@ -120,8 +132,10 @@ test("the office splits random refunds as kassa does", async () => {
       ["KWD", exact("0.001")],
     ][number % 3];
     const coins = (count) => decimal(coin * BigInt(count));
-    const line = () => fee(coins(1 + below(number % 2 ? 9 : 9_999)), ["19", "7", "5.5", "0"][below(4)], 1 + below(7));
-    const purchase = { lines: Array.from({ length: 5 }, line), discount: coins(below(5)), tax_included: !below(2) };
+    const line = (rate) => fee(coins(1 + below(number % 2 ? 9 : 9_999)), rate, 1 + below(7));
+    const lines = Array.from({ length: 5 }, () => line(["19", "7", "5.5", "0"][below(4)]));
+    if (below(2)) lines.unshift(line("none"));
+    const purchase = { lines, discount: coins(below(5)), tax_included: !below(2) };
     let order = await v1(`customers/random/orders/${number}`, { ...purchase, currency, payment: "external" });
     // The refunds of units come first, since kassa may have no default for them after an amount.
     for (let step = 0; step < 5 && order.refunded !== order.total; step++) {
@@ -133,7 +147,7 @@ test("the office splits random refunds as kassa does", async () => {
       const coinsLeft = Number((exact(order.total) - exact(order.refunded)) / coin);
       const amount = step < 3 ? undefined : coins(1 + below(coinsLeft));
       if (!amount && !units.length) continue;
-      const expected = amount ? splitByRate(order, exact(amount)) : refundByRate(order, units);
+      const expected = amount ? refundByRate(order, [], exact(amount)) : refundByRate(order, units);
       const request = { lines: units.length ? units : undefined, amount, reason: "" };
       order = await v1(`orders/${order.ref}/refunds/${step}`, request);
       const parts = expected.map(({ rate, amount, tax }) => ({ rate, amount: decimal(amount), tax: decimal(tax) }));

@@ -1,33 +1,36 @@
-//! `kassa report`: the sums of a day or a month.
+//! `kassa report`: the sums of a day, a month or a quarter.
 
+mod calendar;
 mod debts;
-mod span;
 mod taxes;
 
 use super::source::SourceArgs;
+use calendar::CalendarPeriod;
 use clap::Args;
 use jiff::Timestamp;
 use kassa_books::report::{Report, Sums, VoidedRefunds, Voids};
 use kassa_books::shapes::time;
 use kassa_contract::money::Money;
+use kassa_maintenance::gaps::FORKED;
 use kassa_terminal::fail::{self, Exit};
 use kassa_terminal::print;
 use serde_json::{Value, json};
-use span::Span;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
   kassa report --day 2026-03-01 --zone Europe/Berlin
   kassa report --month 2026-03 --zone Europe/Berlin
+  kassa report --quarter 2026-Q1 --zone Europe/Berlin    also splits the tax by the quarter of each sale
   kassa report s3://shop/kassa --day 2025-03-01    from a backup, which also has trimmed days
 
 A void counts on its own day: subtract it from the refunds or the shipments.
 What is sold or refunded goes through a provider (external), stays unpaid (on invoice, offset), or is the wallets' part.
 A sum of payments is what came to the shop, less what went to customers.
 The table of tax has the net amount and the tax at each rate. Due are the sales and the voids, less the refunds.
-A day or a month that has not ended, or that began before the oldest entries of the ledger, is marked as incomplete.
-So is one with a sum above 1.7e20. If a trim has taken some of its entries, the exit code is 1.
+A period that has not ended, or that began before the oldest entries of the ledger, is marked as incomplete.
+So is one with a sum above 1.7e20, or whose sales may have a later time because the ledger is ahead of the clocks.
+A report also says if a restore or a recovery may have lost entries of its period. If a trim has taken some of its entries, the exit code is 1.
 A backup is restored into TMPDIR, which needs room for one copy of the data.
 With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct ReportArgs {
@@ -37,7 +40,10 @@ pub struct ReportArgs {
     /// A month such as 2026-03, in place of a day. It needs --zone
     #[arg(long, value_name = "MONTH", conflicts_with = "day")]
     month: Option<String>,
-    /// The time zone in which the day or the month begins and ends, such as Europe/Berlin [default for a day: UTC]
+    /// A quarter such as 2026-Q1, in place of a day. It needs --zone
+    #[arg(long, value_name = "QUARTER", conflicts_with_all = ["day", "month"])]
+    quarter: Option<String>,
+    /// The time zone in which the period begins and ends, such as Europe/Berlin [default for a day: UTC]
     #[arg(long, value_name = "NAME")]
     zone: Option<String>,
     /// Print the report as one JSON object
@@ -52,23 +58,29 @@ impl ReportArgs {
         self.zone.as_deref().unwrap_or("UTC")
     }
 
-    fn span(&self) -> Result<Span, fail::Failure> {
-        match (&self.month, &self.zone) {
-            (None, _) => Span::day(&self.day, self.zone(), Timestamp::now()),
-            (Some(month), Some(zone)) => Span::month(month, zone),
-            (Some(_), None) => Err(fail::usage(
-                "--month needs --zone, because the zone decides to which month a sale near midnight belongs\n\
-                 give the zone of your tax return, such as --zone Europe/Berlin",
-            )),
+    fn period(&self) -> Result<CalendarPeriod, fail::Failure> {
+        let given_zone = |unit| {
+            self.zone.as_deref().ok_or_else(|| {
+                fail::usage(format!(
+                    "--{unit} needs --zone, because the zone decides to which {unit} a sale near midnight belongs\n\
+                     give the zone of your tax return, such as --zone Europe/Berlin"
+                ))
+            })
+        };
+        match (&self.month, &self.quarter) {
+            (Some(month), _) => CalendarPeriod::month(month, given_zone("month")?),
+            (None, Some(quarter)) => CalendarPeriod::quarter(quarter, given_zone("quarter")?),
+            (None, None) => CalendarPeriod::day(&self.day, self.zone(), Timestamp::now()),
         }
     }
 }
 
 /// # Errors
-/// If the day, the month or the zone is invalid, or the cluster or the backup cannot be read.
+/// If the period or the zone is invalid, or the cluster or the backup cannot be read.
 pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
-    let Span { unit, name, times } = args.span()?;
-    let (report, voids) = args.source.read()?.report(times.clone())?;
+    let CalendarPeriod { unit, name, times, zone } = args.period()?;
+    let (report, voids, gaps) =
+        args.source.read()?.report(times.clone(), args.quarter.as_ref().map(|_| &zone))?;
     let Report {
         as_of,
         began,
@@ -84,12 +96,14 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
         units_shipped,
         ref currencies,
         ref taxes,
+        ref taxes_by_quarter,
         ref debts,
     } = report;
     let incomplete: Vec<String> = [
         (as_of.0 + 1 < times.end.0).then(|| format!("the {unit} had not ended at {}", time(as_of))),
         (began > times.start).then(|| format!("the ledger began at {}", time(began))),
         (trimmed > times.start).then(|| format!("the ledger is trimmed up to {}", time(trimmed))),
+        gaps.ledger_ahead,
         report.has_overflowed().then(|| {
             format!("a sum has stopped counting at {}; `kassa export entries` has every amount", Money::MAX)
         }),
@@ -97,6 +111,7 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     .into_iter()
     .flatten()
     .collect();
+    let (by_rate, by_quarter) = (taxes::Table::by_rate(taxes), taxes::Table::by_quarter(taxes_by_quarter));
     print::line(&if args.json {
         let currencies: Value = currencies
             .iter()
@@ -107,9 +122,9 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
             .collect();
         let (voided, voided_count) =
             (voids.refunds_in(None), voids.refunds.values().map(|it| it.count).sum::<u64>());
-        let report = json!({
+        let mut report = json!({
             unit: name, "zone": args.zone(), "from": time(times.start), "until": time(times.end), "as_of": time(as_of),
-            "complete": incomplete.is_empty(), "incomplete": incomplete,
+            "complete": incomplete.is_empty(), "incomplete": incomplete, "forked": gaps.has_forked,
             "sales": sales.sales, "sold": sales.sold.to_string(), "units": units.to_string(),
             "refunds": sales.refunds, "refunded": sales.refunded.to_string(),
             "sold_external": external.sold.to_string(), "refunded_external": external.refunded.to_string(),
@@ -117,14 +132,19 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
             "prepaid": prepaid.to_string(), "prepayments_returned": prepayments_returned.to_string(),
             "shipments": shipments, "units_shipped": units_shipped.to_string(), "currencies": currencies,
             "voided_refunds": voided_count, "voided": voided.amount.to_string(), "voided_external": voided.external.to_string(),
-            "voided_shipments": voids.shipments, "units_unshipped": voids.units.to_string(), "taxes": taxes::as_json(taxes),
+            "voided_shipments": voids.shipments, "units_unshipped": voids.units.to_string(), "taxes": by_rate.as_json(),
         });
+        if args.quarter.is_some() {
+            report["taxes_by_quarter"] = by_quarter.as_json();
+        }
         debts::add_to_json(report, debts.get(&None)).to_string()
     } else {
         std::iter::once(format!("{name} in {}", args.zone()))
             .chain(rows(&report, &voids))
-            .chain(taxes::as_text(taxes))
+            .chain(by_rate.as_text())
+            .chain(by_quarter.as_text())
             .chain(incomplete.iter().map(|why| format!("incomplete: {why}")))
+            .chain(gaps.has_forked.then(|| FORKED.to_owned()))
             .collect::<Vec<_>>()
             .join("\n")
     });

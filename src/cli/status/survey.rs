@@ -9,6 +9,7 @@ use kassa_client::Target;
 use kassa_client::operate;
 use kassa_client::status::{self, NoStatus};
 use kassa_contract::status::Status;
+use kassa_server::operator::findings::of_ledger_time;
 use kassa_server::operator::report::{self, Report};
 use kassa_terminal::fail::{self, Failure};
 use serde::Serialize;
@@ -19,6 +20,8 @@ pub struct Survey {
     /// The reports that the asked pods fetched from all pods, sorted by pod. Empty if every pod answered directly, or if no address
     /// serves reports.
     pub reports: Vec<Report>,
+    /// The warning that the ledger's time is ahead of the clocks, if it is.
+    pub ledger_ahead: Option<String>,
 }
 
 /// An address that was asked for its status, with the answer.
@@ -62,12 +65,17 @@ impl<'a> Seen<'a> {
 impl Survey {
     pub async fn take(targets: &[Target]) -> Self {
         let ask = async |target: &Target| Asked { url: target.url(), answer: status::of(target).await };
-        let mut survey = Self { asked: join_all(targets.iter().map(ask)).await, reports: Vec::new() };
-        if !report::silent(&survey.statuses()).is_empty() {
-            // Ask every address that has answered, since a pod in a network partition reaches only some of the others.
-            let answering = targets.iter().zip(&survey.asked).filter(|(_, asked)| asked.answer.is_ok());
-            let reports = join_all(answering.map(|(target, _)| operate::reports(target))).await;
-            survey.reports = report::merge(reports.into_iter().flatten());
+        let asked = join_all(targets.iter().map(ask)).await;
+        let mut survey = Self { asked, reports: Vec::new(), ledger_ahead: None };
+        let lacks_pods = !report::silent(&survey.statuses()).is_empty();
+        // A pod in a network partition reaches only some of the others, so every address that has answered is then asked.
+        let answering = targets.iter().zip(&survey.asked).filter(|(_, asked)| asked.answer.is_ok());
+        let sources = answering.take(if lacks_pods { targets.len() } else { 1 });
+        let reports = join_all(sources.map(|(target, _)| operate::reports(target))).await;
+        let reports = report::merge(reports.into_iter().flatten());
+        survey.ledger_ahead = of_ledger_time(&reports).map(|finding| finding.what);
+        if lacks_pods {
+            survey.reports = reports;
         }
         survey
     }

@@ -83,6 +83,7 @@ fn a_statement_explains_the_balance_page_by_page() {
         "wallet_amount": null, "external_amount": null, "shipment": null, "expires_at": null, "replaced_by": null, "item": null,
         "actor": null, "settled_amount": null, "refund_reference": null, "shipment_reference": null,
         "taxes": null, "tax_region": null,
+        "offset_amount": null, "outstanding_delta": null, "payment": null, "payment_reference": null, "via": null,
     });
     assert_eq!(stock[0], sold);
     let time = |entry: &Value| entry["time"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();

@@ -85,12 +85,18 @@ fn faulty_rates_and_regions_are_named() {
         (one(json!({"tax_region": "x".repeat(33)})), "/tax_region", "33 bytes"),
         (one(json!({"tax_region": ""})), "/tax_region", "0 bytes"),
         (one(json!({"tax_region": "F\nR"})), "/tax_region", "control character"),
+        (one(json!({"tax_region": "DE "})), "/tax_region", "white space at an end"),
+        (one(json!({"tax_region": "\u{a0}DE"})), "/tax_region", "white space at an end"),
+        (one(json!({"tax_region": "DE\u{a0}Nord"})), "/tax_region", "U+00A0"),
+        (one(json!({"tax_region": "DE\u{200b}"})), "/tax_region", "U+200B"),
         (basket(unrated, json!({"tax_region": "FR"})), "/tax_region", "needs rates"),
     ] {
         is_refused(put(&new_order(), body), "bad_body", Some(pointer), words);
     }
     for body in [
         basket(rates(16), json!({"tax_region": "é".repeat(16)})),
+        one(json!({"tax_region": "DE Nord"})),
+        one(json!({"tax_region": "दिल्ली"})),
         basket([fee("1", "100"), fee("1", "0.0001")], json!({})),
     ] {
         has(put(&new_order(), body), json!({"state": "paid"}));
@@ -125,10 +131,40 @@ fn taxes_count_as_an_amount_and_a_void_shows_them() {
 }
 
 #[test]
+fn a_gift_card_is_outside_tax_and_the_advice_on_its_discount_works() {
+    let (order, goods, card) = (new_order(), fee("100", "0"), fee("500", "none"));
+    let too_much = basket([card.clone(), goods.clone()], json!({"discount": "110"}));
+    is_refused(put(&order, too_much), "bad_amount", Some("/discount"), "that line's own `discount`");
+    has(
+        put(&order, basket([with(card, json!({"discount": "10"})), goods], json!({"discount": "100"}))),
+        json!({"total": "490", "lines": [{"tax_rate": "none"}, {}], "taxes": [part("0", "0", "0"), part("none", "490", "0")]}),
+    );
+    let by_rate = json!({"taxes": [{"rate": "none", "amount": "90"}]});
+    has(refund(&order, "a", by_rate), json!({"refunds": [{"taxes": [part("none", "90", "0")]}]}));
+}
+
+#[test]
+fn a_return_at_several_rates_after_goodwill_asks_for_taxes() {
+    let order = new_order();
+    let two = |rate| with(fee("100", rate), json!({"quantity": 2}));
+    put(&order, basket([two("9"), two("21")], json!({"tax_included": true})));
+    refund(&order, "goodwill", json!({"taxes": [{"rate": "21", "amount": "50"}]}));
+    let units =
+        |fields| with(json!({"lines": [{"line": 0, "quantity": 1}, {"line": 1, "quantity": 1}]}), fields);
+    is_refused(refund(&order, "r", units(json!({}))), "amount_needed", None, "send `taxes`");
+    is_refused(refund(&order, "r", units(json!({"amount": "150"}))), "taxes_needed", None, "send `taxes`");
+    let uncovered = json!({"taxes": [{"rate": "21", "amount": "50"}, {"rate": "9", "amount": "100"}]});
+    has(
+        refund(&order, "r", units(uncovered)),
+        json!({"refunds": [{}, {"taxes": [part("21", "50", "8.67"), part("9", "100", "8.25")]}]}),
+    );
+}
+
+#[test]
 fn taxes_that_do_not_fit_are_refused() {
     let order = mixed_order();
     let taxes = |parts: &[Value]| json!({"taxes": parts});
-    let one = [part("7", "1", "0")];
+    let one = [part("7", "1", "0.07")];
     for (body, code, pointer, words) in [
         (json!({"amount": "1", "tax": "0"}), "bad_amount", Some("/tax"), "`taxes`"),
         (json!({"taxes": one, "tax": "0"}), "bad_body", Some("/tax"), "`taxes`"),
@@ -139,10 +175,16 @@ fn taxes_that_do_not_fit_are_refused() {
         (taxes(&[part("7", "107.01", "7")]), "refund_exceeds_order", None, "only 107 is left"),
         (taxes(&[part("7", "105", "4.99")]), "refund_exceeds_order", None, "from 5 to 7"),
         (taxes(&[part("7", "105", "7.01")]), "refund_exceeds_order", None, "from 5 to 7"),
+        (
+            taxes(&[part("19", "1", "0.16"), part("7", "105", "5")]),
+            "bad_amount",
+            Some("/taxes/1/tax"),
+            "is 6.86, and not 5",
+        ),
     ] {
         is_refused(refund(&order, "a", body), code, pointer, words);
     }
-    has(refund(&order, "a", taxes(&[part("7", "105", "5")])), json!({"version": 2, "refunded": "105"}));
+    has(refund(&order, "a", taxes(&[part("7", "105", "6.86")])), json!({"version": 2, "refunded": "105"}));
 
     let unrated = new_order();
     has(

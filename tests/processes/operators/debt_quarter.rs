@@ -264,7 +264,7 @@ fn export(source: &str, table: &str) -> Vec<BTreeMap<String, String>> {
 }
 
 #[test]
-fn debts_need_level_7() {
+fn debts_and_lines_outside_tax_need_level_7() {
     let dir = scratch();
     let shop = Shop::new(Plan::new(dir.path(), 1, &["--set=cluster.shards=2"]));
     form_at(&shop.plan, Level::TAX_RATES);
@@ -273,6 +273,8 @@ fn debts_need_level_7() {
     shop.done("PUT", "customers/ann/orders/card/refunds/r", json!({"amount": "5", "reason": ""}));
     let mut row = books("invoice");
     (row["customer"], row["id"]) = ("ann".into(), "row".into());
+    let mut gift = books("external");
+    gift["lines"][0]["tax_rate"] = "none".into();
     let requests = [
         ("PUT", "customers/ann/orders/1", books("invoice")),
         ("POST", "orders", json!({"orders": [row]})),
@@ -282,6 +284,7 @@ fn debts_need_level_7() {
             json!({"amount": "-1", "via": "provider", "reason": ""}),
         ),
         ("POST", "customers/ann/orders/card/refunds/r/fail", json!({"reason": ""})),
+        ("PUT", "customers/ann/orders/gift", gift),
         ("GET", "orders?outstanding=nonzero", Value::Null),
     ];
     for (method, path, body) in &requests {

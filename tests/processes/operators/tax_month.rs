@@ -233,7 +233,7 @@ fn exported_sums(source: &str, month: &str) -> BTreeMap<[String; 3], [i128; 2]> 
     let [from, to] =
         [first, first.last_of_month().tomorrow().unwrap()].map(|day| format!("{day} Europe/Berlin"));
     let ended = run(kassa().args(["export", "taxes", "--from", &from, "--to", &to, source]));
-    ended.expect(0, "time,customer,order,kind,currency,tax_region,rate,net,tax\r\n");
+    ended.expect(0, "time,customer,order,kind,currency,tax_region,rate,net,tax,paid_at,refund,reference\r\n");
     let mut sums = BTreeMap::<_, [i128; 2]>::new();
     for row in csv::Reader::from_reader(ended.printed.as_bytes()).records().map(Result::unwrap) {
         let [net, tax] = [7, 8].map(|at| parse_signed(&row[at]).unwrap());

@@ -60,6 +60,9 @@ fn corrections_count_on_their_own_day_also_after_a_restore() {
     );
     fs::copy(old.path().join("kassa.toml"), new.path().join("kassa.toml")).unwrap();
     let restored = Cluster::start(new.path());
+    // That day had the last entries of some shards, so later ones could be lost.
+    let mut closed = closed;
+    closed.report["forked"] = true.into();
     assert_eq!(restored.books(CLOSED), closed);
     correct(&restored);
     let repeated = restored.books(today);
@@ -99,12 +102,12 @@ fn check_rows(cluster: &Cluster, Books { entries, shipments, .. }: &Books, Day {
     timeless.sort_unstable();
     expect_test::expect![[r#"
         eve,parcels,1,parcel-1,0,COAT,001,0,2
-        order.refund_settled,customer,eve,23,0,0,,,0,eve,unrefunded,,dispute,,fraud,,EUR,0,470,219,0,0,,,,19,pay_unrefunded,219,,
-        order.refund_voided,customer,eve,21,0,0,,,0,eve,taxed,,book,,'=failed,,EUR,0,480,99,0,99,,,,8.58,pay_taxed,0,,
-        order.refund_voided,customer,eve,22,0,0,,,0,eve,taxed,,amount,,wrong order,,EUR,-10,470,10,10,0,,,,0.86,pay_taxed,0,,
-        order.shipment_tracked,customer,eve,25,0,0,,,0,eve,limited,,,,,,JPY,0,54799,35201,35201,0,all,,,3201,,0,,"'+49;1"
-        order.shipment_voided,customer,eve,24,0,0,,,0,eve,parcels,,,,still here,,KWD,0,0,165.62,0,165.62,1,,,7.001,,0,,
-        stock.unshipped,location,COAT/001,9,2,17,0,,,eve,parcels,,,,,3,,,,,,,1,,,,,,,"#]].assert_eq(&timeless.join("\n"));
+        order.refund_settled,customer,eve,23,0,0,,,0,eve,unrefunded,,dispute,,fraud,,EUR,0,470,219,0,0,,,,19,pay_unrefunded,219,,,0,0,,,
+        order.refund_voided,customer,eve,21,0,0,,,0,eve,taxed,,book,,'=failed,,EUR,0,480,99,0,99,,,,8.58,pay_taxed,0,,,0,0,,,
+        order.refund_voided,customer,eve,22,0,0,,,0,eve,taxed,,amount,,wrong order,,EUR,-10,470,10,10,0,,,,0.86,pay_taxed,0,,,0,0,,,
+        order.shipment_tracked,customer,eve,25,0,0,,,0,eve,limited,,,,,,JPY,0,54799,35201,35201,0,all,,,3201,,0,,"'+49;1",0,0,,,
+        order.shipment_voided,customer,eve,24,0,0,,,0,eve,parcels,,,,still here,,KWD,0,0,165.62,0,165.62,1,,,7.001,,0,,,0,0,,,
+        stock.unshipped,location,COAT/001,9,2,17,0,,,eve,parcels,,,,,3,,,,,,,1,,,,,,,,,,,,"#]].assert_eq(&timeless.join("\n"));
     let text = cluster.output(&["report", "--day", date, "--zone", zone]);
     for row in ["shipments voided      2 units in 1 shipments", "refunds voided        109 in 2 refunds"] {
         assert!(text.contains(row), "{text}");

@@ -1,5 +1,5 @@
 //! What a new user does with the README, in its order: the console's demo, the tour, `kassa verify`, the tutorial of docs/shop.md,
-//! and the examples of docs/debts.md.
+//! and the examples of docs/debts.md and docs/tax.md.
 
 use crate::surface::shop::done;
 use crate::surface::up::start;
@@ -12,6 +12,7 @@ use std::process::Command;
 const README: &str = include_str!("../../../README.md");
 const TUTORIAL: &str = include_str!("../../../docs/shop.md");
 const DEBTS: &str = include_str!("../../../docs/debts.md");
+const TAX: &str = include_str!("../../../docs/tax.md");
 
 fn json(port: u16, request: &str) -> Value {
     serde_json::from_str(&done(port, request)).unwrap()
@@ -75,6 +76,7 @@ fn follow_the_tutorial(up: &Up) {
     let (selling, rest) = TUTORIAL.split_once("## Close the day").unwrap();
     follow(up, selling);
     follow(up, DEBTS);
+    follow(up, TAX.split_once("## The tax return").unwrap().0);
     let closing = paste(up, blocks(rest)[0].1);
     assert!(closing.contains("the books balance"), "{closing}");
 }

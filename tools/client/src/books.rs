@@ -79,6 +79,23 @@ impl Remote {
         self.post(&format!("/ledger/backed-up/{}", time.0)).await
     }
 
+    /// How far the time of new entries is ahead of the pods' clocks.
+    ///
+    /// # Errors
+    /// If no pod tells.
+    pub async fn ledger_ahead_s(&self) -> kassa_books::Result<u64> {
+        let (before, rest) = self.pods.split_at(self.current.get());
+        for pod in rest.iter().chain(before) {
+            let reply = pod.target.get("/report/0", CLUSTER_WAIT).await;
+            if let Some(seconds) = reply.ok().and_then(|reply| reply.field("ledger_ahead_s").parse().ok()) {
+                return Ok(seconds);
+            }
+        }
+        Err(Error::Unavailable(
+            "no pod says whether the ledger's time is right: repeat the command".to_owned(),
+        ))
+    }
+
     async fn post<T: DeserializeOwned>(&self, path: &str) -> kassa_books::Result<T> {
         self.post_to_any(path, SILENT_AFTER).await.map_err(|failure| Error::Unavailable(failure.why))
     }

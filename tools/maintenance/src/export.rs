@@ -4,6 +4,7 @@ mod output;
 mod parts;
 mod rows;
 
+use crate::gaps::FORKED;
 use crate::source::{Books, Source};
 use clap::ValueEnum;
 use kassa_books::cut::Settled;
@@ -97,6 +98,7 @@ pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyh
             check_closing_time(&books, &settled, to)?;
         }
         let (shards, mut out) = (export::shards(&books, modules), Output::new(format, header));
+        let gaps = books.gaps(&shards, period.times(), settled.cut.time).await.map_err(failure)?;
         let unwritten = |error| fail::impossible(format!("the output cannot be written: {error}"));
         let mut progress = progress::show("exporting");
         for (done, &shard) in (1..).zip(&shards) {
@@ -114,6 +116,10 @@ pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyh
 
         let as_of = closing.map_or(settled.cut.time, |to| LedgerTime(to.0 - 1));
         say(&format!("exported {} records as of {}", out.count, time(as_of)));
+        gaps.ledger_ahead.iter().for_each(|why| say(&format!("incomplete: {why}")));
+        if gaps.has_forked {
+            say(FORKED);
+        }
         Ok(report_missing_rows(&books, &settled, table, period))
     })
 }

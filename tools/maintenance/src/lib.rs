@@ -18,6 +18,7 @@ pub mod certificates;
 pub mod convert;
 pub mod data;
 pub mod export;
+pub mod gaps;
 pub mod live;
 pub mod recover;
 mod s3;

@@ -1,16 +1,19 @@
 //! Opens the books of a running cluster or of a backup, so that reports and exports read both alike.
 
 use crate::backup::temporary::TemporaryCopy;
+use crate::gaps::{Gaps, Past};
 use crate::target::Location;
+use jiff::tz::TimeZone;
 use kassa_books::cut::Cut;
 use kassa_books::report::{Report, Voids, report};
 use kassa_books::spill::Scratch;
-use kassa_books::{Cluster, Result};
+use kassa_books::{Cluster, Result, all_shards, heads, shards_of};
 use kassa_client::books::{Remote, failure, temporary_scratch};
 use kassa_client::{operate, progress};
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::level::Level;
-use kassa_protocols::ids::Shard;
+use kassa_protocols::ids::{Module, Shard};
+use kassa_runtime::clock;
 use kassa_terminal::exit::say;
 use std::ops::Range;
 
@@ -24,19 +27,27 @@ pub enum Source<'a> {
 }
 
 impl Source<'_> {
-    /// Sums the entries within `times`, and the voids among them.
+    /// Sums the entries within `times`, and the voids among them. With `quarters_in`, the tax is also split by the quarter of
+    /// each sale.
     ///
     /// # Errors
     /// If the source cannot be read.
-    pub fn report(self, times: Range<LedgerTime>) -> anyhow::Result<(Report, Voids)> {
+    pub fn report(
+        self,
+        times: Range<LedgerTime>,
+        quarters_in: Option<&TimeZone>,
+    ) -> anyhow::Result<(Report, Voids, Gaps)> {
         kassa_client::runtime()?.block_on(async {
             let books = self.open(times.start).await?;
-            let (report, voids) =
-                report(&books, times.clone(), progress::show("summing")).await.map_err(failure)?;
+            let (report, voids) = report(&books, times.clone(), quarters_in, progress::show("summing"))
+                .await
+                .map_err(failure)?;
             if report.trimmed > times.start {
                 say(books.where_trimmed_entries_are());
             }
-            Ok((report, voids))
+            let shards = Vec::from_iter(shards_of(&books, Module::Payment));
+            let gaps = books.gaps(&shards, times, report.as_of).await.map_err(failure)?;
+            Ok((report, voids, gaps))
         })
     }
 
@@ -57,6 +68,23 @@ pub(crate) enum Books {
 }
 
 impl Books {
+    /// Examines the period `times` of these shards, whose ledgers have reached the time `as_of`.
+    pub(crate) async fn gaps(
+        &self,
+        shards: &[Shard],
+        times: Range<LedgerTime>,
+        as_of: LedgerTime,
+    ) -> Result<Gaps> {
+        let (ahead_ms, has_ever_forked) = match self {
+            Self::Live(remote) => {
+                let heads = heads(self, &all_shards(self)[..1], &LedgerOp::Head).await?;
+                (remote.ledger_ahead_s().await?.saturating_mul(1_000), heads[0].0.fork().is_some())
+            }
+            Self::Backup(copy) => (as_of.0.saturating_sub(clock::wall().0), copy.has_forked),
+        };
+        Gaps::find(self, shards, times, Past { as_of, ahead_ms, has_ever_forked }).await
+    }
+
     /// Advice for a user who has asked for trimmed entries.
     pub const fn where_trimmed_entries_are(&self) -> &'static str {
         match self {

@@ -48,9 +48,7 @@ export type AccountName = wide.AccountName & { type: "customer" | "item" | "loca
 type RefundKind = `order.${"refunded" | "credited" | "refund_settled" | "refund_voided" | "refund_failed"}`;
 type ShipmentKind = `order.${"shipped" | "shipment_tracked" | "shipment_voided"}`;
 type OrderKind =
-  | `order.${"held" | "extended" | "paid" | "released" | "expired" | "payment_recorded"}`
-  | RefundKind
-  | ShipmentKind;
+  `order.${"held" | "extended" | "paid" | "released" | "expired" | "payment_recorded"}` | RefundKind | ShipmentKind;
 type CartKind = `cart.${"prepaid" | "paid" | "cancelled"}`;
 type AccountKind =
   | OrderKind

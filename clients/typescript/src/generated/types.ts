@@ -51,6 +51,7 @@ export type KnownCode =
   | "request_timeout"
   | "shipment_not_found"
   | "shipment_voided"
+  | "taxes_needed"
   | "too_many_currencies"
   | "too_many_locations"
   | "total_mismatch"
@@ -463,7 +464,9 @@ export type NewRefund = {
   tax?: Decimal | null;
   /**
    * For an order with rates: the money to refund at each rate. This counts as an `amount`, and an `amount` beside
-   * it must be its sum. By default, the money goes to the rates of the refunded units, or else to all rates.
+   * it must be its sum. By default, the money goes to the rates of the refunded units, or else to all rates. If
+   * the order is in doubt and the units have several rates, an `amount` needs this field, unless it is 0, their
+   * value, or all that is left.
    */
   taxes?: RefundTax[] | null;
   /**
@@ -578,7 +581,7 @@ export type OrderLine = {
   sku: string;
   stock: boolean;
   tax: Decimal;
-  /** The rate of tax, as a percentage. */
+  /** The rate of tax, as a percentage, or `none` for a line outside tax. */
   tax_rate: string | null;
   /**
    * What the line costs, after its share of the order's discount. An order without a currency does not divide its
@@ -680,7 +683,10 @@ export type Purchase = {
   ship?: boolean | null;
   /** Whether the prices contain the lines' `tax`. By default the tax is added. */
   tax_included?: boolean | null;
-  /** A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. */
+  /**
+   * A label by which reports group the tax, such as `FR` or `reverse-charge`. It has no white space at an end and
+   * no invisible character. The lines need a `tax_rate`.
+   */
   tax_region?: string | null;
   /** The part of the total that the wallet pays at once. Allowed only if `payment` is `external` or `invoice`. */
   wallet_amount?: Decimal | null;
@@ -710,8 +716,8 @@ export type PurchaseLine = {
   tax?: Decimal | null;
   /**
    * The line's rate of tax, as a percentage from 0 to 100 with up to four decimals. kassa computes the tax after
-   * all discounts, once for each rate. The order needs a `currency`, a rate on every line, and at most 16
-   * different rates.
+   * all discounts, once for each rate. `none` is for a line outside tax, such as a gift card, which takes no share
+   * of the order's discount. The order needs a `currency`, a rate on every line, and at most 16 different rates.
    */
   tax_rate?: string | null;
   /** The price of one unit. The default is the item's price in the order's currency. */
@@ -760,7 +766,10 @@ export type PurchaseRow = {
   ship?: boolean | null;
   /** Whether the prices contain the lines' `tax`. By default the tax is added. */
   tax_included?: boolean | null;
-  /** A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. */
+  /**
+   * A label by which reports group the tax, such as `FR` or `reverse-charge`. It has no white space at an end and
+   * no invisible character. The lines need a `tax_rate`.
+   */
   tax_region?: string | null;
   /** The part of the total that the wallet pays at once. Allowed only if `payment` is `external` or `invoice`. */
   wallet_amount?: Decimal | null;
@@ -825,9 +834,9 @@ export type RefundLine = {
 /** The money to refund at one of the order's rates. */
 export type RefundTax = {
   amount: Decimal;
-  /** A rate of tax, as a percentage from 0 to 100. */
+  /** A rate of tax, as a percentage from 0 to 100, or `none` for the lines outside tax. */
   rate: string;
-  /** The tax that `amount` contains. By default kassa computes it. */
+  /** The tax that `amount` contains. By default kassa computes it, and it may differ from that only by rounding. */
   tax?: Decimal | null;
 };
 
@@ -1006,7 +1015,7 @@ export type StockAdjustmentWithId = {
 export type TaxByRate = {
   /** The money at this rate, including its tax. */
   amount: Decimal;
-  /** A percentage, without trailing zeros. */
+  /** A percentage without trailing zeros, or `none` for the lines outside tax. */
   rate: string;
   tax: Decimal;
 };

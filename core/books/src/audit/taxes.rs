@@ -36,10 +36,11 @@ pub fn check_refunds(order: &Order) -> Result<(), String> {
     for RatePart { rate, amount, tax } in taken {
         let refunded = order.standing_refunds().flat_map(|refund| &refund.taxes).filter(|it| it.rate == rate);
         let (refunded, refunded_tax) = sums(refunded);
+        let rate = rate.in_words();
         match amount.checked_sub(refunded).zip(tax.checked_sub(refunded_tax)) {
-            None => return Err(format!("its refunds at {rate} % exceed the money or the tax of that rate")),
+            None => return Err(format!("its refunds at {rate} exceed the money or the tax of that rate")),
             Some((left, tax_left)) if tax_left > left => {
-                return Err(format!("it keeps {tax_left} of tax at {rate} %, and only {left} of money"));
+                return Err(format!("it keeps {tax_left} of tax at {rate}, and only {left} of money"));
             }
             Some(_) => {}
         }

@@ -1,6 +1,7 @@
 //! Exports the net amount and the tax of each sale, refund and void, with a row for each rate.
 
-use super::each_entry_in;
+use super::sales::{Sale, each_with_sale};
+use super::{is_exported, positions};
 use crate::cut::Settled;
 use crate::period::Period;
 use crate::taxes::{Turnover, TurnoverKind};
@@ -24,6 +25,12 @@ pub struct TaxRow<'a> {
     pub rate: Option<String>,
     pub net: String,
     pub tax: String,
+    /// The time of the sale. It is `None` for a cart, as `reference` is.
+    pub paid_at: Option<&'a str>,
+    /// The id of the refund.
+    pub refund: Option<&'a str>,
+    /// The order's reference.
+    pub reference: Option<&'a str>,
 }
 
 /// Calls `each` with the rows of one payment shard's entries of the period.
@@ -37,10 +44,11 @@ pub async fn each_tax_row(
     period: Period,
     mut each: impl FnMut(TaxRow<'_>) -> bool,
 ) -> Result<()> {
-    let write_rows = |entry: Entry| {
+    let write_rows = |entry: &Entry, sale: Option<Sale>| {
         let Some(posting) = entry.posting() else { return true };
         let Some(turnover) = Turnover::of(&posting.change) else { return true };
-        let shown = shapes::Entry::of(&entry).expect("every posting is public");
+        let shown = shapes::Entry::of(entry).expect("every posting is public");
+        let paid_at = sale.as_ref().map(|sale| shapes::time(sale.paid_at));
         let signed = |plus: MoneySum, minus: MoneySum| match turnover.kind {
             TurnoverKind::Sale | TurnoverKind::Void => plus.show_difference(minus),
             TurnoverKind::Refund => minus.show_difference(plus),
@@ -56,8 +64,19 @@ pub async fn each_tax_row(
                 rate: rate.map(|rate| rate.to_string()),
                 net: signed(amount.into(), tax.into()),
                 tax: signed(tax.into(), MoneySum::default()),
+                paid_at: paid_at.as_deref(),
+                refund: shown.refund.as_deref(),
+                reference: sale.as_ref().and_then(|sale| sale.reference.as_deref()),
             })
         })
     };
-    each_entry_in(cluster, settled, shard, period, write_rows).await
+    let range = positions(cluster, settled, shard, period).await?;
+    each_with_sale(
+        cluster,
+        shard,
+        range,
+        |entry| is_exported(settled, entry) && Turnover::is_in(entry),
+        write_rows,
+    )
+    .await
 }

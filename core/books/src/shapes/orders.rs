@@ -127,7 +127,7 @@ pub struct OrderLine {
     pub shipped: u64,
     /// How many units were refunded with `unshipped`.
     pub cancelled: u64,
-    /// The rate of tax, as a percentage.
+    /// The rate of tax, as a percentage, or `none` for a line outside tax.
     pub tax_rate: Option<String>,
 }
 

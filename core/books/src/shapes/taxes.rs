@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 /// The part of an order or a refund that has one rate of tax.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct TaxByRate {
-    /// A percentage, without trailing zeros.
+    /// A percentage without trailing zeros, or `none` for the lines outside tax.
     rate: String,
     /// The money at this rate, including its tax.
     #[schema(value_type = String, format = "money")]

@@ -185,7 +185,8 @@ fn a_scan_that_sees_one_side_of_a_replacement_raises_no_alarm() {
 fn a_report_keeps_currencies_apart_and_a_shipment_is_no_sale() {
     let shop = Shop::after_story();
     shop.sell(3);
-    let (report, _) = now(report::report(&shop, LedgerTime(0)..LedgerTime(u64::MAX), |_, _| {})).unwrap();
+    let (report, _) =
+        now(report::report(&shop, LedgerTime(0)..LedgerTime(u64::MAX), None, |_, _| {})).unwrap();
     let amounts = |it: &report::Sums| {
         [
             it.sales.sold,

@@ -56,8 +56,9 @@ impl Shop {
 #[test]
 fn a_report_counts_voids_at_their_own_time_and_a_settled_refund_as_external() {
     let shop = Shop::after_corrections();
-    let report =
-        |from| now(report::report(&shop, LedgerTime(from)..LedgerTime(from + 1_000), |_, _| {})).unwrap();
+    let report = |from| {
+        now(report::report(&shop, LedgerTime(from)..LedgerTime(from + 1_000), None, |_, _| {})).unwrap()
+    };
     let ((closed, no_voids), (later, voids)) = (report(1_000), report(2_000));
     assert_eq!((closed.currencies[&EUR].sales.refunded, closed.shipments), (Money::whole(8), 2));
     assert_eq!(no_voids, report::Voids::default());

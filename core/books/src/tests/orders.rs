@@ -213,7 +213,8 @@ fn a_cut_waits_for_its_deliveries_and_the_report_counts_a_hold_when_it_is_paid()
     shop.capture(1);
     shop.restock(1, "a");
     assert_eq!((shop.findings(), shop.units("pen")), (vec![], (5, 2)));
-    let (report, _) = now(report::report(&shop, LedgerTime(0)..LedgerTime(u64::MAX), |_, _| {})).unwrap();
+    let (report, _) =
+        now(report::report(&shop, LedgerTime(0)..LedgerTime(u64::MAX), None, |_, _| {})).unwrap();
     let sums = [report.sales.sold, report.external.sold, report.external.refunded];
     assert_eq!((sums, report.units), ([12, 6, 3].map(Money::whole), 4));
 }
@@ -307,7 +308,8 @@ fn a_cut_whose_entries_are_trimmed_meanwhile_is_not_read_with_a_gap() {
 
     let shop = Trimming(Shop::new());
     shop.0.advance(2_000);
-    let (report, _) = now(report::report(&shop, LedgerTime(0)..LedgerTime(u64::MAX), |_, _| {})).unwrap();
+    let (report, _) =
+        now(report::report(&shop, LedgerTime(0)..LedgerTime(u64::MAX), None, |_, _| {})).unwrap();
     assert_eq!(report.trimmed, LedgerTime(2_000));
     shop.0.advance(3_000);
     assert!(matches!(now(Settled::take(&shop)), Err(Error::Trimmed(_))));

@@ -7,6 +7,7 @@ use crate::currency::Currency;
 use crate::extensible;
 use crate::ids::{ItemId, OrderId};
 use crate::items::LocationId;
+use crate::level::Level;
 use crate::money::Money;
 use crate::taxes::{AskedPart, TaxRate, TaxRegion};
 use crate::time::LedgerTime;
@@ -95,6 +96,13 @@ impl Terms {
 }
 
 impl Purchase {
+    /// The lowest cluster level at which all pods understand the purchase.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        let of_line = |line: &PurchaseLine| line.tax_rate.map_or(line.own_level(), TaxRate::level);
+        self.lines.iter().map(of_line).fold(self.own_level().max(self.terms.payment().level()), Level::max)
+    }
+
     /// The units that the purchase needs from each stock account. Lines with the same account are added up.
     #[must_use]
     pub fn units(&self) -> UnitsByAccount {
@@ -157,6 +165,12 @@ extensible! {
 }
 
 impl RefundRequest {
+    /// The lowest cluster level at which all pods understand the request.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        self.taxes.iter().map(|part| part.rate.level()).fold(self.own_level(), Level::max)
+    }
+
     /// The hash by which a repeated request is recognized. A repeat may have another `if_version` and another actor.
     #[must_use]
     pub fn fingerprint(&self) -> Fingerprint {

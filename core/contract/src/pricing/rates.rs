@@ -30,6 +30,14 @@ impl Split {
     }
 }
 
+/// By how many coins a shop's tax on so many units may differ from kassa's.
+///
+/// A shop may round each unit's tax, which is off by up to half a coin. Two more coins cover kassa's own rounding of the
+/// rate's tax, of the line's share of that tax, and of its share of the discount.
+pub(super) fn rounding_coins(rate: TaxRate, units: u64) -> u128 {
+    if rate.millionths() == 0 { 0 } else { 2 + u128::from(units / 2) }
+}
+
 impl Order {
     #[must_use]
     pub fn has_rates(&self) -> bool {
@@ -80,17 +88,14 @@ impl Order {
     }
 
     /// Checks the taxes that the shop has given beside its rates.
-    ///
-    /// A shop may round each unit's tax, which is off by up to half a coin. Two more coins cover kassa's own rounding of the
-    /// rate's tax, of the line's share of that tax, and of its share of the discount.
     pub(super) fn check_own_taxes(&self, coin: Coin) -> Result<(), Refusal> {
         for (index, (line, right)) in self.lines.iter().zip(self.computed_taxes()).enumerate() {
             let Line { tax, quantity, tax_rate, .. } = *line;
             let rate = tax_rate.unwrap_or_default();
-            let allowed_coins = if rate.millionths() == 0 { 0 } else { 2 + u128::from(quantity / 2) };
-            if coin.count(tax).abs_diff(coin.count(right)) > allowed_coins {
+            if coin.count(tax).abs_diff(coin.count(right)) > rounding_coins(rate, quantity) {
                 let why = format!(
-                    "the line's tax at {rate} % is {right} after all discounts, and not {tax}: send that, or leave `tax` out on all lines"
+                    "the line's tax at {} is {right} after all discounts, and not {tax}: send that, or leave `tax` out on all lines",
+                    rate.in_words()
                 );
                 return Err(bad_amount(format!("/lines/{index}/tax"), why));
             }

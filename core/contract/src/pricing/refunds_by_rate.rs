@@ -1,14 +1,23 @@
 //! The refunds of an order with rates. Each rate is treated as a small order of its own: the amount is split among the rates,
 //! and each part then gets its tax by the rules of [`crate::pricing`].
 
-use super::rates::Split;
+use super::rates::{Split, rounding_coins};
 use super::{Unrefunded, bad_amount};
 use crate::currency::Coin;
 use crate::money::Money;
 use crate::orders::{Order, RefundRequest, Returned};
 use crate::request::Refusal;
-use crate::taxes::{AskedPart, RatePart};
+use crate::taxes::{AskedPart, RatePart, TaxRate};
 use crate::v1::Declined;
+
+/// The version of the rules. Each has its own command, so that an old log entry keeps its result.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum RateRule {
+    /// At cluster level 6, a given tax has only to fit into what the rate has left.
+    WithinBounds,
+    /// A refund's tax follows its rate, and kassa does not guess the rates of an amount in an order that is in doubt.
+    FollowsRate,
+}
 
 /// What one rate has to do with a new refund.
 struct Rate {
@@ -41,7 +50,7 @@ impl Order {
     /// out. Unless the request has `taxes`, the caller has checked that `amount` is a number of coins that the order has left.
     ///
     /// # Errors
-    /// If the request's `taxes` or its `tax` do not fit the order.
+    /// If the request's `taxes` or its `tax` do not fit the order, or `taxes` is needed.
     ///
     /// # Panics
     /// If the order has no currency, or lacks one of the lines.
@@ -50,10 +59,14 @@ impl Order {
         amount: Money,
         lines: &[(usize, Returned)],
         asked: &RefundRequest,
+        rule: RateRule,
     ) -> Result<Vec<RatePart>, Refusal> {
         let coin = self.coin().expect("an order with rates has a currency");
         let mut rates = self.rates_for(lines);
         if asked.taxes.is_empty() {
+            if rule == RateRule::FollowsRate && self.needs_taxes(amount, &rates) {
+                return Err(Declined::TaxesNeeded.into());
+            }
             spread(coin, amount, &mut rates);
         } else {
             self.assign(amount, &asked.taxes, &mut rates)?;
@@ -70,17 +83,57 @@ impl Order {
         let mut parts = Vec::new();
         for it in &rates {
             let AskedPart { rate, amount, tax } = it.part;
-            let tax = match tax {
-                Some(tax) => it.checked(tax)?,
-                None if asked.amount.is_none() && amount == it.value => it.left.fit_tax(it.lines_tax, amount),
-                None => {
-                    let tax = self.tax_at_rate_of(&it.lines, amount);
-                    it.left.fit_tax(tax.unwrap_or_else(|| it.left.tax_in(coin, amount)), amount)
-                }
-            };
-            parts.extend((amount > Money::ZERO).then_some(RatePart { rate, amount, tax }));
+            let default = self.default_tax(coin, it, asked.amount.is_some(), rule);
+            let part = RatePart { rate, amount, tax: tax.unwrap_or(default) };
+            it.check_bounds(part.tax, default)?;
+            if rule == RateRule::FollowsRate && !self.is_tax_explained(coin, it, part, default) {
+                let named = asked.taxes.iter().position(|it| it.rate == rate);
+                let why = format!(
+                    "the tax in {amount} at {} is {default}, and not {}: send that, or leave the tax out",
+                    rate.in_words(),
+                    part.tax
+                );
+                return Err(bad_amount(
+                    named.map_or("/tax".to_owned(), |index| format!("/taxes/{index}/tax")),
+                    why,
+                ));
+            }
+            parts.extend((amount > Money::ZERO).then_some(part));
         }
         Ok(parts)
+    }
+
+    /// Whether earlier money may have been for the units of one rate, so that a split by value could credit the wrong rate.
+    fn needs_taxes(&self, amount: Money, rates: &[Rate]) -> bool {
+        let is_certain =
+            [Money::ZERO, rates.iter().map(|it| it.value).sum(), self.unrefunded().amount].contains(&amount);
+        !is_certain && rates.iter().filter(|it| it.has_worth).count() > 1 && self.is_in_doubt()
+    }
+
+    /// The tax of a rate's part, if the request gives none. `is_chosen` says whether the request names the amount.
+    fn default_tax(&self, coin: Coin, it: &Rate, is_chosen: bool, rule: RateRule) -> Money {
+        let amount = it.part.amount;
+        let tax = if !is_chosen && amount == it.value {
+            Some(it.lines_tax)
+        } else if rule == RateRule::FollowsRate && amount > it.value {
+            // The lines' tax is rounded, and a larger amount would multiply that error.
+            None
+        } else {
+            self.tax_at_rate_of(&it.lines, amount)
+        };
+        it.left.fit_tax(tax.unwrap_or_else(|| it.left.tax_in(coin, amount)), amount)
+    }
+
+    /// Whether the part's tax differs only by rounding from kassa's `default` or from the rate's own, or a voided refund had it.
+    fn is_tax_explained(&self, coin: Coin, it: &Rate, part: RatePart, default: Money) -> bool {
+        let at_rate =
+            it.left.fit_tax(coin.times(part.rate.tax_of(coin.count(part.amount), true)), part.amount);
+        let units = it.lines.iter().fold(0, |units: u64, (_, it)| units.saturating_add(it.quantity));
+        let is_near =
+            |tax| coin.count(part.tax).abs_diff(coin.count(tax)) <= rounding_coins(part.rate, units);
+        is_near(default)
+            || is_near(at_rate)
+            || self.refunds.iter().any(|refund| refund.voided.is_some() && refund.taxes.contains(&part))
     }
 
     fn rates_for(&self, lines: &[(usize, Returned)]) -> Vec<Rate> {
@@ -100,19 +153,18 @@ impl Order {
     fn assign(&self, amount: Money, asked: &[AskedPart], rates: &mut [Rate]) -> Result<(), Refusal> {
         for (index, part) in asked.iter().enumerate() {
             let bad = |field, why| bad_amount(format!("/taxes/{index}/{field}"), why);
-            let rate = part.rate;
-            if asked[..index].iter().any(|earlier| earlier.rate == rate) {
-                return Err(bad("rate", format!("the rate of {rate} % is given twice: send it once")));
+            let rate = part.rate.in_words();
+            if asked[..index].iter().any(|earlier| earlier.rate == part.rate) {
+                return Err(bad("rate", format!("the rate of {rate} is given twice: send it once")));
             }
-            let Some(it) = rates.iter_mut().find(|it| it.part.rate == rate) else {
-                let known = Vec::from_iter(rates.iter().map(|it| format!("{} %", it.part.rate))).join(", ");
-                return Err(bad("rate", format!("the order has no rate of {rate} %: it has {known}")));
+            let Some(it) = rates.iter_mut().find(|it| it.part.rate == part.rate) else {
+                let known = Vec::from_iter(rates.iter().map(|it| it.part.rate.in_words())).join(", ");
+                return Err(bad("rate", format!("the order has no rate of {rate}: it has {known}")));
             };
             self.check_coins(part.amount).map_err(|why| bad("amount", why))?;
             self.check_coins(part.tax.unwrap_or_default()).map_err(|why| bad("tax", why))?;
             if part.amount > it.left.amount {
-                let why =
-                    format!("cannot refund {} at {rate} %: only {} is left", part.amount, it.left.amount);
+                let why = format!("cannot refund {} at {rate}: only {} is left", part.amount, it.left.amount);
                 return Err(Declined::RefundExceedsOrder(why).into());
             }
             it.part = *part;
@@ -133,21 +185,22 @@ impl Rate {
         self.left.amount.saturating_sub(self.part.amount)
     }
 
-    /// Checks a tax that the request gives.
-    fn checked(&self, tax: Money) -> Result<Money, Declined> {
+    /// Checks that the rate is refunded no more tax than it has left, and keeps no more tax than money.
+    fn check_bounds(&self, tax: Money, default: Money) -> Result<(), Declined> {
         let AskedPart { rate, amount, .. } = self.part;
         let [least, most] = [Money::ZERO, Money::MAX].map(|tax| self.left.fit_tax(tax, amount));
         if (least..=most).contains(&tax) {
-            return Ok(tax);
+            return Ok(());
         }
         Err(Declined::RefundExceedsOrder(format!(
-            "cannot refund {amount} at {rate} % with {tax} of tax: the tax must be from {least} to {most}"
+            "cannot refund {amount} at {} with {tax} of tax: the tax must be from {least} to {most}, and by default is {default}",
+            rate.in_words()
         )))
     }
 }
 
 /// Spreads `amount` over the rates of the refunded units, in proportion to the units' values. What these rates cannot take goes
-/// to all rates, in proportion to what is left of each.
+/// to all percentages, in proportion to what is left of each, and only then to the lines outside tax.
 fn spread(coin: Coin, amount: Money, rates: &mut [Rate]) {
     // Units that are worth less than a coin still have rates, which then share alike.
     let least = if rates.iter().all(|it| it.value == Money::ZERO) { coin.value() } else { Money::ZERO };
@@ -158,6 +211,8 @@ fn spread(coin: Coin, amount: Money, rates: &mut [Rate]) {
     while rest > Money::ZERO && rates.iter().any(|it| by_value(it) > Money::ZERO) {
         rest = give(coin, rest, rates, by_value);
     }
+    let rest =
+        give(coin, rest, rates, |it| if it.part.rate == TaxRate::NONE { Money::ZERO } else { it.room() });
     let unplaced = give(coin, rest, rates, Rate::room);
     debug_assert_eq!(unplaced, Money::ZERO, "the rates together have room for what the order has left");
 }

@@ -5,6 +5,7 @@ use super::moves::MoveKind;
 use super::orders::OrderEvent;
 use kassa_contract::level::Level;
 use kassa_contract::orders::Payment;
+use kassa_contract::taxes::RatePart;
 
 impl Entry {
     /// The lowest level at which a cluster writes this entry.
@@ -27,7 +28,7 @@ fn of_change(change: &Change) -> Level {
         Placed(order) => order.level(),
         Decided(decision) => {
             let of_payment = decision.payment.map(Payment::level).unwrap_or_default();
-            decision.own_level().max(of_event(&decision.event)).max(of_payment)
+            decision.own_level().max(of_event(&decision.event)).max(of_payment).max(of_rates(&decision.taxes))
         }
         Moved { cause, .. } => of_move(&cause.kind),
         Listed(listing) => listing.own_level().max(Level::COMMERCE),
@@ -39,12 +40,16 @@ fn of_event(event: &OrderEvent) -> Level {
     use OrderEvent::*;
     match event {
         Captured { .. } | Released | Expired => Level::LEDGER,
-        Refunded(refund) => refund.own_level(),
+        Refunded(refund) => refund.own_level().max(of_rates(&refund.taxes)),
         Extended(_) | Replaced { .. } | Shipped(_) => Level::COMMERCE,
-        RefundVoided(refund) => refund.own_level().max(Level::CORRECTIONS),
+        RefundVoided(refund) => refund.own_level().max(of_rates(&refund.taxes)).max(Level::CORRECTIONS),
         ShipmentVoided(_) | ShipmentTracked(_) => Level::CORRECTIONS,
         PaymentRecorded(_) | RefundFailed(_) => Level::DEBTS,
     }
+}
+
+fn of_rates(parts: &[RatePart]) -> Level {
+    parts.iter().map(|part| part.rate.level()).max().unwrap_or_default()
 }
 
 const fn of_move(kind: &MoveKind) -> Level {

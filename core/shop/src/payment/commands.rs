@@ -150,10 +150,15 @@ pub enum Command {
         order: Locator,
         request: Box<CorrectionRequest>,
     },
-    /// Logged only from cluster level 7 on.
+    /// This variant and all below it are logged only from cluster level 7 on.
     RecordPayment {
         order: Locator,
         payment: Box<PaymentRequest>,
+    },
+    /// Takes the place of `RefundTaxedByLines`. The two differ only for an order with rates.
+    RefundTaxedByRate {
+        order: Locator,
+        refund: Box<RefundRequest>,
     },
 }
 
@@ -164,7 +169,10 @@ impl Command {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few commands have a later form")]
     pub fn at_level(self, level: Level) -> Self {
         match self {
-            Self::Refund { order, refund } if level.max(refund.own_level()) >= Level::TAX_BY_LINES => {
+            Self::Refund { order, refund } if level.max(refund.level()) >= Level::TAX_RETURNS => {
+                Self::RefundTaxedByRate { order, refund }
+            }
+            Self::Refund { order, refund } if level.max(refund.level()) >= Level::TAX_BY_LINES => {
                 Self::RefundTaxedByLines { order, refund }
             }
             Self::Correct { order, request }
@@ -198,6 +206,7 @@ impl Command {
             | Self::Release(_)
             | Self::Refund { .. }
             | Self::RefundTaxedByLines { .. }
+            | Self::RefundTaxedByRate { .. }
             | Self::Correct { .. }
             | Self::Track { .. }
             | Self::RecordPayment { .. }
@@ -223,6 +232,7 @@ impl Command {
         | Self::Release(order)
         | Self::Refund { order, .. }
         | Self::RefundTaxedByLines { order, .. }
+        | Self::RefundTaxedByRate { order, .. }
         | Self::Ship { order, .. }
         | Self::Correct { order, .. }
         | Self::Track { order, .. }
@@ -255,7 +265,9 @@ impl Command {
             Self::Place(place) => format!("place order {}", place.purchase.name.id),
             Self::Capture { order, .. } => format!("capture order {}", order.to_ref()),
             Self::Release(order) => format!("release order {}", order.to_ref()),
-            Self::Refund { order, refund } | Self::RefundTaxedByLines { order, refund } => {
+            Self::Refund { order, refund }
+            | Self::RefundTaxedByLines { order, refund }
+            | Self::RefundTaxedByRate { order, refund } => {
                 format!("refund {} of order {}", refund.id, order.to_ref())
             }
             Self::Ship { order, shipment } => format!("shipment {} of order {}", shipment.id, order.to_ref()),

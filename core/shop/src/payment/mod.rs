@@ -66,7 +66,7 @@ use corrections::EmptyReference;
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{Account, AccountId, Balance, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Actor, Order};
+use kassa_contract::orders::{Actor, Locator, Order, RefundRequest};
 use kassa_contract::request::{Answer, OrderId, Refusal, UserId, batch_index};
 use kassa_contract::v1::Declined;
 use kassa_protocols::collect::CollectTree;
@@ -456,6 +456,16 @@ impl Payments {
         result
     }
 
+    fn refund_as(
+        &mut self,
+        view: &mut State,
+        order: &Locator,
+        asked: &RefundRequest,
+        rule: TaxRule,
+    ) -> MayEndEarly {
+        self.acting_as(asked.actor.as_ref(), |it| it.refund(view, order, asked, rule))
+    }
+
     /// Turns a logged command into its rule, its actor, and the version of the rule, such as a [`TaxRule`]. No rule knows
     /// which variant was logged.
     fn run(&mut self, cx: &mut Context, command: &Command) -> MayEndEarly {
@@ -510,11 +520,12 @@ impl Payments {
             Command::Place(place) => self.place(view, place)?,
             Command::Capture { order, reference } => self.capture(view, order, reference.as_ref())?,
             Command::Release(order) => self.release(view, order)?,
-            Command::Refund { order, refund } => {
-                self.acting_as(refund.actor.as_ref(), |it| it.refund(view, order, refund, TaxRule::ByOrder))?
-            }
+            Command::Refund { order, refund } => self.refund_as(view, order, refund, TaxRule::ByOrder)?,
             Command::RefundTaxedByLines { order, refund } => {
-                self.acting_as(refund.actor.as_ref(), |it| it.refund(view, order, refund, TaxRule::ByLines))?
+                self.refund_as(view, order, refund, TaxRule::ByLines)?
+            }
+            Command::RefundTaxedByRate { order, refund } => {
+                self.refund_as(view, order, refund, TaxRule::FollowsRate)?
             }
             Command::Ship { order, shipment } => {
                 self.acting_as(shipment.actor.as_ref(), |it| it.ship(view, order, shipment))?

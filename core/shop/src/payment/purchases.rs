@@ -15,6 +15,7 @@ use kassa_contract::money::Money;
 use kassa_contract::orders::{Line, Locator, Order, OrderState, Purchase, Ref, Terms, UnitsByAccount};
 use kassa_contract::pricing::bad_amount;
 use kassa_contract::request::{Answer, Refusal};
+use kassa_contract::taxes::check_region;
 use kassa_contract::v1::Declined;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
@@ -57,9 +58,12 @@ fn repeat_of(order: Order, purchase: &Purchase) -> Result<Answer, Refusal> {
 /// its price.
 ///
 /// # Errors
-/// If the purchase exceeds the customer's limit for an item, or replaces something other than an open hold. The caller
-/// should then refuse the purchase without reserving.
+/// If the purchase exceeds the customer's limit for an item, replaces something other than an open hold, or has a region
+/// that could pass for another. The caller should then refuse the purchase without reserving.
 pub fn units_to_reserve(view: &mut impl View, purchase: &Purchase) -> Result<UnitsByAccount, Refusal> {
+    // Stored orders may have such a region, and their repeats must succeed. So the body's checks cannot refuse it.
+    check_region(purchase.tax_region.as_deref().unwrap_or_default())
+        .map_err(|why| bad_amount("/tax_region", why))?;
     let hold = replaced_hold(view, purchase)?;
     claims::check_limits(view, purchase, hold.as_ref().map(|hold| &hold.order))?;
     let mut units = purchase.units();

@@ -11,7 +11,7 @@ use kassa_contract::money::Money;
 use kassa_contract::orders::{
     LineName, Locator, Order, Payment, REFUNDED_LINES_MAX, REFUNDS_MAX, Refund, RefundRequest, Returned,
 };
-use kassa_contract::pricing::bad_amount;
+use kassa_contract::pricing::{RateRule, bad_amount};
 use kassa_contract::request::Refusal;
 use kassa_contract::taxes::RatePart;
 use kassa_contract::v1::Declined;
@@ -19,13 +19,15 @@ use kassa_protocols::tables::State;
 
 /// How a refund gets its tax if the request names none. Each rule has its own command, so that an old log entry keeps its result.
 ///
-/// An order with rates has one rule under both commands. No such order exists while a pod of an older build is in the cluster.
+/// The first two treat an order with rates alike. No such order exists while a pod of a build without rates is in the cluster.
 #[derive(Clone, Copy)]
 pub(super) enum TaxRule {
     /// Up to cluster level 3: an amount has the tax rate of the whole order, whichever lines it is for.
     ByOrder,
     /// An amount has the tax rate of its lines, and each default tax is [fitted](kassa_contract::pricing::Unrefunded::fit_tax) to what is left of the order.
     ByLines,
+    /// From cluster level 7 on: like `ByLines`, and an order with rates has the rule [`RateRule::FollowsRate`].
+    FollowsRate,
 }
 
 impl Payments {
@@ -154,7 +156,11 @@ fn money_of(
         if asked.taxes.is_empty() {
             check_amount(order, amount)?;
         }
-        let taxes = order.split_refund(amount, lines, asked)?;
+        let rule = match rule {
+            TaxRule::ByOrder | TaxRule::ByLines => RateRule::WithinBounds,
+            TaxRule::FollowsRate => RateRule::FollowsRate,
+        };
+        let taxes = order.split_refund(amount, lines, asked, rule)?;
         Ok((amount, taxes.iter().map(|part| part.tax).sum(), taxes))
     } else if asked.taxes.is_empty() {
         amount_and_tax(order, lines, asked, rule).map(|(amount, tax)| (amount, tax, Vec::new()))
@@ -184,7 +190,7 @@ fn amount_and_tax(
         let (value, tax) = order.value_of(lines);
         return Ok(match rule {
             TaxRule::ByOrder => (value, tax),
-            TaxRule::ByLines => (value, order.unrefunded().fit_tax(tax, value)),
+            TaxRule::ByLines | TaxRule::FollowsRate => (value, order.unrefunded().fit_tax(tax, value)),
         });
     };
     check_amount(order, amount)?;
@@ -221,7 +227,7 @@ fn parts_of(order: &Order, amount: Money, asked: &RefundRequest) -> Result<Parts
 fn default_tax(order: &Order, lines: &[(usize, Returned)], amount: Money, rule: TaxRule) -> Money {
     match rule {
         TaxRule::ByOrder => order.tax_in(amount),
-        TaxRule::ByLines => {
+        TaxRule::ByLines | TaxRule::FollowsRate => {
             let tax = order.tax_at_rate_of(lines, amount).unwrap_or_else(|| order.tax_in(amount));
             order.unrefunded().fit_tax(tax, amount)
         }

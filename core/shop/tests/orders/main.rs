@@ -43,6 +43,8 @@ scripts!(
     currencies,
     discounts_and_tax,
     tax_rates,
+    gift_cards,
+    refund_rates,
     shipping,
     extending,
     replacing,

@@ -3,9 +3,10 @@
 mod model;
 mod random;
 
-use crate::commands::decimals;
+use crate::commands::{self, decimals};
 use crate::shop::{CUSTOMER, Shop};
 use kassa_contract::currency::{Coin, Currency};
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
     Correction, CorrectionRequest, LINES_MAX, LineName, Locator, Order, OrderName, Purchase, PurchaseLine,
@@ -13,7 +14,7 @@ use kassa_contract::orders::{
 };
 use kassa_contract::taxes::{AskedPart, RatePart, TaxRate};
 use kassa_shop::payment::Command;
-use model::{Basket, Part, Request};
+use model::{Basket, Part, Rate, Request};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use random::Random;
@@ -33,6 +34,26 @@ fn orders_refunds_and_voids_agree_with_the_model() {
         Vec::from_iter(seen),
         ["largest total", "most lines", "own taxes", "refund", "refused purchase", "refused refund", "void"]
     );
+}
+
+#[test]
+fn a_tax_that_level_6_has_stored_blocks_no_later_refund() {
+    let mut shop = Shop { level: Level::TAX_RATES, ..Shop::new() };
+    let lamp = "'1 lamp price=1190 rate=19 no_stock' currency=EUR tax_included";
+    commands::play(&mut shop, &format!("(buy a {lamp})\n(refund a amount=595 tax=0 id=old)"));
+    shop.level = Level::TAX_RETURNS;
+    // These are the default, the rate's own tax, what the rest forces, and the tax of a voided refund.
+    commands::play(
+        &mut shop,
+        "(refund a amount=119 tax=38)\n(refund a amount=119 tax=19)\n(refund a amount=357 tax=133)",
+    );
+    commands::play(&mut shop, "(void_refund a old)\n(refund a amount=595 tax=0)");
+    commands::play(&mut shop, &format!("(buy b {lamp})"));
+    shop.level = Level::TAX_RATES;
+    commands::play(&mut shop, "(refund b amount=595 tax=0 id=former)\n(void_refund b former)");
+    shop.level = Level::TAX_RETURNS;
+    assert!(commands::play(&mut shop, "refund b amount=594 tax=0").contains("refused"));
+    commands::play(&mut shop, "(refund b amount=595 tax=0)");
 }
 
 /// `seen` gains the kinds of cases that occur.
@@ -117,7 +138,7 @@ impl Sale {
     fn refund(&mut self, id: usize, request: &Request) -> bool {
         let line =
             |&(index, quantity)| (LineName::Index(index as u64), Returned { quantity, restock: false });
-        let part = |&(millionths, amount, tax): &(u32, u128, Option<u128>)| AskedPart {
+        let part = |&(millionths, amount, tax): &(Rate, u128, Option<u128>)| AskedPart {
             rate: rate(millionths),
             amount: self.money(amount),
             tax: tax.map(|tax| self.money(tax)),
@@ -131,9 +152,11 @@ impl Sale {
             taxes: request.taxes.iter().map(part).collect(),
             ..RefundRequest::default()
         };
-        // Both commands have the same rule for an order with rates.
+        // Both older commands have the same rule for an order with rates.
         let (order, refund) = (Locator::Name(name()), refund.into());
-        let command = if id.is_multiple_of(2) {
+        let command = if request.is_of_level_7 {
+            Command::RefundTaxedByRate { order, refund }
+        } else if id.is_multiple_of(2) {
             Command::RefundTaxedByLines { order, refund }
         } else {
             Command::Refund { order, refund }
@@ -188,7 +211,8 @@ fn name() -> OrderName {
     OrderName { customer: CUSTOMER.into(), id: "a".into() }
 }
 
-fn rate(millionths: u32) -> TaxRate {
+fn rate(millionths: Rate) -> TaxRate {
+    let Some(millionths) = millionths else { return TaxRate::NONE };
     TaxRate::parse(&format!("{}.{:04}", millionths / 10_000, millionths % 10_000))
         .expect("a rate is at most 100 %")
 }

@@ -110,7 +110,7 @@ fn refund(order: &Order, refund: &Refund, number: u32) -> String {
 }
 
 fn rate_part(RatePart { rate, amount, tax }: &RatePart) -> String {
-    format!("{amount} with {tax} at {rate} %")
+    format!("{amount} with {tax} at {rate:?}")
 }
 
 fn money(amount: Money, currency: Option<Currency>) -> String {

@@ -94,7 +94,7 @@ macro_rules! fields {
 const UNITS: i64 = UNITS_MAX.cast_signed();
 const HOLD_SECONDS_MAX: i64 = kassa_contract::orders::HOLD_SECONDS_MAX as i64;
 const AMOUNT: &str = "an amount in quotes, such as \"7.25\"";
-const RATE: &str = "a percentage in quotes from \"0\" to \"100\", with up to four decimals, such as \"5.5\"";
+const RATE: &str = "a percentage in quotes from \"0\" to \"100\", with up to four decimals, such as \"5.5\", or \"none\" for a line outside tax";
 const PAYMENT: &str = "\"wallet\", \"external\" or \"invoice\"";
 const VIA: &str = "\"provider\", \"wallet\" or \"other\"";
 const TIME: &str = "a time with its zone, as in RFC 3339, such as \"2026-03-01T09:30:00Z\"";
@@ -117,8 +117,8 @@ fields! {
     Time(LedgerTime): Text { allowed: TIME, parse: time }, text().format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)));
     /// The only value of a refund's `to`.
     ToWallet(bool): Text { allowed: "\"wallet\"", parse: to_wallet }, text().enum_values(Some(["wallet"]));
-    Rate(TaxRate): Text { allowed: RATE, parse: rate }, text().pattern(Some(r"^[0-9]{1,3}(\.[0-9]{1,4})?$")).examples(["19"])
-        .description(Some("A rate of tax, as a percentage from 0 to 100."));
+    Rate(TaxRate): Text { allowed: RATE, parse: rate }, text().pattern(Some(r"^[0-9]{1,3}(\.[0-9]{1,4})?$|^none$")).examples(["19"])
+        .description(Some("A rate of tax, as a percentage from 0 to 100, or `none` for the lines outside tax."));
     Region(TaxRegion): Text { allowed: "a label in quotes", parse: region }, text().min_length(Some(1)).max_length(Some(REGION_BYTES_MAX));
     Quantity(u64): Whole(1, UNITS), whole(1, UNITS);
     Count(u64): Whole(0, UNITS), whole(0, UNITS);

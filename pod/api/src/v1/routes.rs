@@ -130,7 +130,7 @@ impl Routes<'_> {
             .gives::<Order>(
                 "Refund lines or an amount, or cancel units that have not been shipped. What the customer owes is offset first.",
                 &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull, AlreadyShipped, NotShipped, TooManyCurrencies, VersionMismatch,
-                    AmountNeeded, ReferenceUsed],
+                    AmountNeeded, TaxesNeeded, ReferenceUsed],
             );
         self.write(Post, path!("/extend"), &format!("extend_order{by}"),
                 |it, body: Extension| Ok(V1Op::Extend(it.order(), body.expires_at.0)))

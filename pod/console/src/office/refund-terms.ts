@@ -12,7 +12,7 @@ import {
   unitsValue,
   unshippedUnits,
 } from "../shared/pricing";
-import { atRate, hasRates, partOf, type RatePart, ratesLeft, refundByRate, splitByRate, taxOf } from "../shared/rates";
+import { atRate, hasRates, partOf, type RatePart, ratesLeft, refundByRate, taxOf } from "../shared/rates";
 import { WrongEntry } from "./wrong-entry";
 
 export interface EnteredMoney {
@@ -89,11 +89,11 @@ function priceByRate(order: Order, { units, amount, byRate }: Entered): Priced {
   // Money that the units' own rates cannot take goes to other rates only if kassa is certain that it is owed.
   const isCertain = !needsAmount(order, units);
   const ofUnits = refundByRate(order, units).filter(({ rate }) => isCertain || hasUnitsAt(order, units, rate));
-  const suggested = amount ? splitByRate(order, amount) : ofUnits;
+  const suggested = amount ? refundByRate(order, [], amount) : ofUnits;
   const parts = ratesLeft(order).map((left) => {
-    const part = suggested.find(({ rate }) => rate === left.rate) ?? partOf(order, left, 0n);
+    const part = suggested.find(({ rate }) => rate === left.rate) ?? partOf(order, left, 0n, []);
     const typed = byRate?.get(left.rate) ?? part.amount;
-    return typed === part.amount ? part : partOf(order, left, typed);
+    return typed === part.amount ? part : partOf(order, left, typed, units);
   });
   const taxes = parts.filter((part) => part.amount > 0n);
   return { amount: sum(taxes.map((part) => part.amount)), tax: taxOf(taxes), taxes, asksForLines: false };

@@ -6,7 +6,7 @@ import { isolate } from "../text.ts";
 import { type Currency, exact, money, sum } from "./amounts.ts";
 import { describeDebt, invoicedPart, isOverdue, outstanding } from "./debts.ts";
 import { amountLeft, isRefundedInFull, unitsToShip } from "./pricing.ts";
-import { atRate, hasRates, type RatePart, unrefundedRates } from "./rates.ts";
+import { atRate, hasRates, OUTSIDE_TAX, type RatePart, unrefundedRates } from "./rates.ts";
 import { type Kind, kindOf, unitsCameBack } from "./refund.ts";
 import { present, type Term } from "./wording.ts";
 
@@ -100,12 +100,13 @@ const taxTitle = (order: Order) => (order.tax_included ? "Tax included" : "Tax")
 
 /** Such as "€11.90 at 19 %, with €1.90 of tax". */
 export const describeRate = ({ currency }: Order, { rate, amount, tax }: RatePart) =>
-  `${money(amount, currency)} ${atRate(rate)}, with ${money(tax, currency)} of tax`;
+  `${money(amount, currency)} ${atRate(rate)}${rate === OUTSIDE_TAX ? "" : `, with ${money(tax, currency)} of tax`}`;
 
 /** The columns of numbers in a table of the order's lines. A discount or a tax of zero is empty. */
 export function lineFigures(order: Order): [title: string, cell: (line: OrderLine) => string][] {
   const unlessZero = (amount: bigint) => (amount ? money(amount, order.currency) : "");
-  const taxAtRate = (line: OrderLine) => `${money(line.tax, order.currency)} (${line.tax_rate} %)`;
+  const taxAtRate = ({ tax, tax_rate }: OrderLine) =>
+    tax_rate === OUTSIDE_TAX ? "outside tax" : `${money(tax, order.currency)} (${tax_rate} %)`;
   // This includes the line's share of the order's discount, so that each row adds up.
   const discount = (line: OrderLine) => price(line) + (order.tax_included ? 0n : exact(line.tax)) - exact(line.total);
   return [
@@ -125,10 +126,15 @@ export function orderSums(order: Order) {
     `${taxTitle(order)}, ${rate} % ${order.tax_included ? `in ${show(amount)}` : `on ${show(exact(amount) - exact(tax))}`}`,
     show(tax),
   ];
-  const taxes: Term[] = hasRates(order) ? order.taxes.map(ofRate) : [[taxTitle(order), show(order.tax)]];
+  const isTaxed = ({ rate }: { rate: string }) => rate !== OUTSIDE_TAX;
+  const taxes: Term[] = hasRates(order)
+    ? order.taxes.filter(isTaxed).map(ofRate)
+    : [[taxTitle(order), show(order.tax)]];
   const rest: Term[] = [
     ["After refunds", show(amountLeft(order))],
-    ...unrefundedRates(order).map(({ rate, tax }): Term => [`Tax left ${atRate(rate)}`, show(tax)]),
+    ...unrefundedRates(order)
+      .filter(isTaxed)
+      .map(({ rate, tax }): Term => [`Tax left ${atRate(rate)}`, show(tax)]),
   ];
   return present<Term>(
     ["Subtotal", show(sum(order.lines.map(price)))],

@@ -15,8 +15,11 @@ export interface RatePart {
 /** Pods of 0.11.0 show no `taxes`, so this asks the lines. */
 export const hasRates = ({ lines }: Order): boolean => lines.some(({ tax_rate }) => typeof tax_rate === "string");
 
+/** The rate of a line that is no supply, such as a gift card. */
+export const OUTSIDE_TAX = "none";
+
 /** Such as "at 19 %". */
-export const atRate = (rate: string): string => `at ${rate} %`;
+export const atRate = (rate: string): string => (rate === OUTSIDE_TAX ? "outside tax" : `at ${rate} %`);
 
 export const toParts = (taxes: TaxByRate[] = []): RatePart[] =>
   taxes.map(({ rate, amount, tax }) => ({ rate, amount: exact(amount), tax: exact(tax) }));
@@ -41,41 +44,42 @@ function withFittedTax(left: RatePart, amount: bigint, tax: bigint): RatePart {
   return { rate: left.rate, amount, tax: min(max(tax, least), amount, left.tax) };
 }
 
-/** The part of a refund that takes `amount` from one rate, without units. */
-export const partOf = (order: Order, left: RatePart, amount: bigint): RatePart =>
-  withFittedTax(left, amount, share(order, left.tax, amount, left.amount));
+const unitsAt = (order: Order, units: LineUnits[], { rate }: RatePart): LineUnits[] =>
+  units.filter(({ line }) => order.lines[line]!.tax_rate === rate);
 
-/** The parts that kassa gives a refund of these units. */
-export function refundByRate(order: Order, units: LineUnits[]): RatePart[] {
-  const rates = ratesLeft(order);
-  const unitsAt = rates.map(({ rate }) => units.filter(({ line }) => order.lines[line]!.tax_rate === rate));
-  const values = unitsAt.map((units) => unitsValue(order, units));
-  const rooms = rates.map(({ amount }) => amount);
-  const amounts = spread(order, unitsValue(order, units), values, rooms);
-  const parts = rates.map((left, at) => {
-    const [amount, units] = [amounts[at]!, unitsAt[at]!];
-    if (amount === values[at]) return withFittedTax(left, amount, unitsTax(order, units));
-    const ratio = taxRatio(order, units);
-    return ratio ? withFittedTax(left, amount, share(order, amount, ...ratio)) : partOf(order, left, amount);
-  });
-  return parts.filter(({ amount }) => amount > 0n);
+/** The part that takes `amount` from one rate, in a refund of these `units`. */
+export function partOf(order: Order, left: RatePart, amount: bigint, units: LineUnits[]): RatePart {
+  const own = unitsAt(order, units, left);
+  const value = unitsValue(order, own);
+  if (amount === value) return withFittedTax(left, amount, unitsTax(order, own));
+  // The units' tax is rounded, and a larger amount would multiply that error.
+  const [tax, whole] = (amount < value && taxRatio(order, own)) || [left.tax, left.amount];
+  return withFittedTax(left, amount, share(order, amount, tax, whole));
 }
 
-/** The parts that kassa gives a refund of `amount` without units. */
-export function splitByRate(order: Order, amount: bigint): RatePart[] {
+/** The parts that kassa gives a refund of these units, or of an `amount` without units. */
+export function refundByRate(order: Order, units: LineUnits[], amount = unitsValue(order, units)): RatePart[] {
   const rates = ratesLeft(order);
   const rooms = rates.map((left) => left.amount);
-  const parts = split(order, amount, rooms).map((part, at) => partOf(order, rates[at]!, part));
+  // The rates of the units get money first, by value. Then all percentages do, and last of all the lines outside tax.
+  const rounds: ((left: RatePart, room: bigint) => bigint)[] = [
+    (left) => unitsValue(order, unitsAt(order, units, left)),
+    (left, room) => (left.rate === OUTSIDE_TAX ? 0n : room),
+    (_, room) => room,
+  ];
+  let rest = amount;
+  for (const weightOf of rounds) {
+    const weights = () => rates.map((left, at) => (rooms[at] ? weightOf(left, rooms[at]) : 0n));
+    while (rest && sum(weights())) {
+      split(order, rest, weights()).forEach((part, at) => {
+        const given = min(part, rooms[at]!);
+        rooms[at]! -= given;
+        rest -= given;
+      });
+    }
+  }
+  const parts = rates.map((left, at) => partOf(order, left, left.amount - rooms[at]!, units));
   return parts.filter((part) => part.amount > 0n);
-}
-
-/** Fills the rates that have a value, in proportion to it, and then all rates, in proportion to the room that they have left. */
-function spread(order: Order, amount: bigint, values: bigint[], rooms: bigint[]): bigint[] {
-  const weights = values.map((value, at) => (rooms[at] ? value : 0n));
-  if (!amount || !sum(weights)) return split(order, min(amount, sum(rooms)), rooms);
-  const first = split(order, amount, weights).map((part, at) => min(part, rooms[at]!));
-  const roomsLeft = rooms.map((room, at) => room - first[at]!);
-  return spread(order, amount - sum(first), values, roomsLeft).map((part, at) => part + first[at]!);
 }
 
 /** Splits by running sums, which are rounded down to a coin. */

@@ -136,20 +136,20 @@ fn check_exports(shop: &Shop) {
         time,customer,order,shipment,reference,line,sku,location,quantity,voided_quantity
         TIME,ann,new,s,'@post,0,COAT,'=north,1,0
 
-        created_at,customer,id,state,payment,reference,discount,total,refunded,line,sku,quantity,unit_price,units_refunded,currency,tax_included,paid_at,fulfilment,replaces,replaced_by,currency_discount,currency_total,currency_refunded,tax,refunded_tax,wallet_amount,external_amount,currency_unit_price,line_discount,line_tax,line_total,location,units_shipped,units_cancelled
-        TIME,ann,new,paid,external,,0,0,0,0,COAT,4,0,1,EUR,false,TIME,partial,old,,0,92,23,12,3,10,82,20,0,12,92,'=north,1,1
-        TIME,ann,old,released,external,,0,0,0,0,COAT,2,0,0,EUR,false,,,,new,0,52,0,12,0,10,42,20,0,12,52,'=north,0,0
-        TIME,ann,open,held,external,,0,0,0,0,COAT,1,0,0,EUR,false,,,,,0,32,0,12,0,10,22,20,0,12,32,'=north,0,0
-        TIME,ann,plain,paid,wallet,,0,1,0,0,MUG,1,1,0,,false,TIME,,,,,,,0,0,1,0,,0,0,1,,0,0
+        created_at,customer,id,state,payment,reference,discount,total,refunded,line,sku,quantity,unit_price,units_refunded,currency,tax_included,paid_at,fulfilment,replaces,replaced_by,currency_discount,currency_total,currency_refunded,tax,refunded_tax,wallet_amount,external_amount,currency_unit_price,line_discount,line_tax,line_total,location,units_shipped,units_cancelled,outstanding,due_at
+        TIME,ann,new,paid,external,,0,0,0,0,COAT,4,0,1,EUR,false,TIME,partial,old,,0,92,23,12,3,10,82,20,0,12,92,'=north,1,1,0,
+        TIME,ann,old,released,external,,0,0,0,0,COAT,2,0,0,EUR,false,,,,new,0,52,0,12,0,10,42,20,0,12,52,'=north,0,0,0,
+        TIME,ann,open,held,external,,0,0,0,0,COAT,1,0,0,EUR,false,,,,,0,32,0,12,0,10,22,20,0,12,32,'=north,0,0,0,
+        TIME,ann,plain,paid,wallet,,0,1,0,0,MUG,1,1,0,,false,TIME,,,,,,,0,0,1,0,,0,0,1,,0,0,0,
     "#]].assert_eq(&tables.join("\n"));
     let entries = shop.table("entries");
     let is_shown =
         |row: &&str| ["time,", "shipped,", "order.refunded,"].iter().any(|part| row.contains(part));
     expect_test::expect![[r#"
-        time,kind,account_type,account,version,delta,balance,held,price,amount,order_customer,order,cart,refund,adjustment,reason,committed,currency,currency_delta,currency_balance,currency_amount,wallet_amount,external_amount,shipment,expires_at,replaced_by,tax,reference,settled_amount,actor,shipment_reference
-        TIME,order.refunded,customer,ann,10,0,999,,,0,ann,new,,r,,late,,EUR,0,40,23,0,23,,,,3,,0,,
-        TIME,order.shipped,customer,ann,9,0,999,,,0,ann,new,,,,,,EUR,0,40,92,10,82,s,,,12,,0,,
-        TIME,stock.shipped,location,COAT/%3Dnorth,7,-1,6,0,,,ann,new,,,,,3,,,,,,,s,,,,,,,"#]].assert_eq(&Vec::from_iter(entries.lines().filter(is_shown)).join("\n"));
+        time,kind,account_type,account,version,delta,balance,held,price,amount,order_customer,order,cart,refund,adjustment,reason,committed,currency,currency_delta,currency_balance,currency_amount,wallet_amount,external_amount,shipment,expires_at,replaced_by,tax,reference,settled_amount,actor,shipment_reference,offset_amount,outstanding_delta,payment,via,payment_reference
+        TIME,order.refunded,customer,ann,10,0,999,,,0,ann,new,,r,,late,,EUR,0,40,23,0,23,,,,3,,0,,,0,0,,,
+        TIME,order.shipped,customer,ann,9,0,999,,,0,ann,new,,,,,,EUR,0,40,92,10,82,s,,,12,,0,,,0,0,,,
+        TIME,stock.shipped,location,COAT/%3Dnorth,7,-1,6,0,,,ann,new,,,,,3,,,,,,,s,,,,,,,,,,,,"#]].assert_eq(&Vec::from_iter(entries.lines().filter(is_shown)).join("\n"));
 }
 
 fn check_report(shop: &Shop) {

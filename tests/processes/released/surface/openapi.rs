@@ -55,6 +55,11 @@ fn add(path: &str, value: &Value, facts: &mut BTreeSet<String>) {
                 add(&path, element, facts);
             }
         }
+        // A pattern may gain a whole alternative, as a list of allowed values may gain a value.
+        Value::String(pattern) if path.ends_with(" pattern") => {
+            let alternatives = pattern.replace("$|^", "$\n^");
+            facts.extend(alternatives.lines().map(|alternative| format!("{path} = {alternative}")));
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
             facts.insert(format!("{path} = {value}"));
         }

@@ -1,12 +1,14 @@
-//! What the commands of cluster level 7 write: invoices, payments, offsets and failed refunds.
+//! What the commands of cluster level 7 write: invoices, payments, offsets failed refunds, and lines outside tax.
 //!
 //! Steps are numbered, so add new ones at the end of `lines`.
 
 use super::{Script, Shop, money, name, second};
+use kassa_contract::currency::Currency;
 use kassa_contract::money::{SignedMoney, parse_signed};
 use kassa_contract::orders::{
     Correction, Locator, PaymentRequest, Purchase, PurchaseLine, RefundRequest, Terms, Via,
 };
+use kassa_contract::taxes::TaxRate;
 use kassa_shop::payment::Command;
 
 pub fn lines() -> Vec<String> {
@@ -25,6 +27,17 @@ pub fn lines() -> Vec<String> {
     shop.refund_amount(&card, "return", "50");
     shop.correct(&card, "return", Correction::FailRefund { reason: "the card is closed".to_owned() });
     shop.correct(&card, "return", Correction::VoidRefund { reason: "a mistake".to_owned() });
+
+    let mut gift = Purchase {
+        currency: Some(Currency(*b"EUR")),
+        decimals: 2,
+        discount: money("1"),
+        ..purchase("gift", Terms::External { reference: None })
+    };
+    let line = |rate| PurchaseLine { tax_rate: TaxRate::parse(rate), ..gift.lines[0].clone() };
+    gift.lines = ["none", "19"].map(line).into();
+    shop.place_without_stock(3, gift);
+    shop.refund_amount(&Locator::Name(name("gift")), "goodwill", "150");
     shop.into_lines()
 }
 
@@ -50,6 +63,6 @@ impl Shop {
 
     fn refund_amount(&mut self, order: &Locator, id: &str, amount: &str) {
         let refund = RefundRequest { id: id.into(), amount: Some(money(amount)), ..Default::default() };
-        self.decide(Command::RefundTaxedByLines { order: order.clone(), refund: refund.into() });
+        self.decide(Command::RefundTaxedByRate { order: order.clone(), refund: refund.into() });
     }
 }

@@ -15,12 +15,14 @@ use kassa_terminal::exit::say;
 /// One copy of a backup's data, which is deleted when this value is dropped.
 pub struct TemporaryCopy {
     pub restored: Restored,
+    /// Whether the backup's cluster was ever restored or recovered. The copy's own ledgers do not tell.
+    pub has_forked: bool,
     /// This field is last, so that the stores are closed before their directory is deleted.
     _workspace: Workspace,
 }
 
 impl TemporaryCopy {
-    /// Restores the books as of `at`, with the entries from the time `from` on.
+    /// Restores the books as of `at`, with at least the entries from the time `from` on.
     pub async fn of_books(place: Location, at: Option<LedgerTime>, from: LedgerTime) -> anyhow::Result<Self> {
         let (store, workspace) = (place.open(Use::Read)?, Workspace::temporary("kassa-books-")?);
         let moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
@@ -31,6 +33,8 @@ impl TemporaryCopy {
                 time(other.until)
             ));
         }
+        // A fork before a period can have lost entries of that period.
+        let from = if has_forked(&moment) { LedgerTime::default() } else { from };
         Self::restore(&store, moment, from, Extent::Books, workspace).await
     }
 
@@ -56,6 +60,12 @@ impl TemporaryCopy {
                 .map_err(|error| unwritten(&error))?;
         let restored =
             restore_up_to(extent, &moment, plan(shape, 0), &cluster.disks, progress::show("restoring")).await;
-        Ok(Self { restored: restored.map_err(|error| store.failure(&error))?, _workspace: workspace })
+        let restored = restored.map_err(|error| store.failure(&error))?;
+        Ok(Self { restored, has_forked: has_forked(&moment), _workspace: workspace })
     }
+}
+
+/// A ledger's epoch is the time at which it began, until a restore or a recovery changes it.
+fn has_forked(moment: &Moment<'_, Store>) -> bool {
+    moment.history.ledgers.iter().any(|ledger| ledger.epoch != moment.history.began.0)
 }

@@ -84,8 +84,20 @@ pub const ENTRIES: &[&str] = &[
     "via",
     "payment_reference",
 ];
-pub const TAXES: &[&str] =
-    &["time", "customer", "order", "kind", "currency", "tax_region", "rate", "net", "tax"];
+pub const TAXES: &[&str] = &[
+    "time",
+    "customer",
+    "order",
+    "kind",
+    "currency",
+    "tax_region",
+    "rate",
+    "net",
+    "tax",
+    "paid_at",
+    "refund",
+    "reference",
+];
 
 impl Rows for ItemOrCustomer {
     fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
@@ -207,6 +219,7 @@ impl Rows for TaxRow<'_> {
     fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
         csv.plain(self.time).text(self.customer).text(self.order).plain(self.kind);
         csv.plain(self.currency).text(self.tax_region).plain(self.rate.as_deref());
-        csv.plain(&*self.net).plain(&*self.tax).end_row()
+        csv.plain(&*self.net).plain(&*self.tax);
+        csv.plain(self.paid_at).text(self.refund).text(self.reference).end_row()
     }
 }

@@ -141,8 +141,8 @@ class Operations(Transport):
             ship: Whether paid units stay on hand, as `committed`, until they are shipped. By default they leave
                 with the sale.
             tax_included: Whether the prices contain the lines' `tax`. By default the tax is added.
-            tax_region: A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a
-                `tax_rate`.
+            tax_region: A label by which reports group the tax, such as `FR` or `reverse-charge`. It has no white
+                space at an end and no invisible character. The lines need a `tax_rate`.
             wallet_amount: The part of the total that the wallet pays at once. Allowed only if `payment` is
                 `external` or `invoice`.
         """
@@ -276,7 +276,8 @@ class Operations(Transport):
                 rest of the order. An order with several rates takes `taxes` instead.
             taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
                 `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
-                or else to all rates.
+                or else to all rates. If the order is in doubt and the units have several rates, an `amount` needs
+                this field, unless it is 0, their value, or all that is left.
             to: What the customer owes is always offset first. `wallet` makes all the rest store credit. By default
                 the provider pays back first, and the wallet gets only what it has paid.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
@@ -773,7 +774,8 @@ class Operations(Transport):
                 rest of the order. An order with several rates takes `taxes` instead.
             taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
                 `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
-                or else to all rates.
+                or else to all rates. If the order is in doubt and the units have several rates, an `amount` needs
+                this field, unless it is 0, their value, or all that is left.
             to: What the customer owes is always offset first. `wallet` makes all the rest store credit. By default
                 the provider pays back first, and the wallet gets only what it has paid.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
@@ -1067,8 +1069,8 @@ class AsyncOperations(AsyncTransport):
             ship: Whether paid units stay on hand, as `committed`, until they are shipped. By default they leave
                 with the sale.
             tax_included: Whether the prices contain the lines' `tax`. By default the tax is added.
-            tax_region: A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a
-                `tax_rate`.
+            tax_region: A label by which reports group the tax, such as `FR` or `reverse-charge`. It has no white
+                space at an end and no invisible character. The lines need a `tax_rate`.
             wallet_amount: The part of the total that the wallet pays at once. Allowed only if `payment` is
                 `external` or `invoice`.
         """
@@ -1202,7 +1204,8 @@ class AsyncOperations(AsyncTransport):
                 rest of the order. An order with several rates takes `taxes` instead.
             taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
                 `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
-                or else to all rates.
+                or else to all rates. If the order is in doubt and the units have several rates, an `amount` needs
+                this field, unless it is 0, their value, or all that is left.
             to: What the customer owes is always offset first. `wallet` makes all the rest store credit. By default
                 the provider pays back first, and the wallet gets only what it has paid.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and
@@ -1701,7 +1704,8 @@ class AsyncOperations(AsyncTransport):
                 rest of the order. An order with several rates takes `taxes` instead.
             taxes: For an order with rates: the money to refund at each rate. This counts as an `amount`, and an
                 `amount` beside it must be its sum. By default, the money goes to the rates of the refunded units,
-                or else to all rates.
+                or else to all rates. If the order is in doubt and the units have several rates, an `amount` needs
+                this field, unless it is 0, their value, or all that is left.
             to: What the customer owes is always offset first. `wallet` makes all the rest store credit. By default
                 the provider pays back first, and the wallet gets only what it has paid.
             unshipped: Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and

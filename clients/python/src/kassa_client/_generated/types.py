@@ -337,7 +337,7 @@ class OrderLine:
     stock: bool
     tax: Decimal
     tax_rate: str | None
-    """The rate of tax, as a percentage. """
+    """The rate of tax, as a percentage, or `none` for a line outside tax. """
     total: Decimal
     """What the line costs, after its share of the order's discount. An order without a currency does not divide
     its discount among its lines, so their totals can add up to more than the order's total. """
@@ -413,8 +413,9 @@ class PurchaseLine(TypedDict):
     it is then kept, unless it is off by more than two coins plus half a coin for each unit. """
     tax_rate: NotRequired[str | None]
     """The line's rate of tax, as a percentage from 0 to 100 with up to four decimals. kassa computes the tax after
-    all discounts, once for each rate. The order needs a `currency`, a rate on every line, and at most 16
-    different rates. """
+    all discounts, once for each rate. `none` is for a line outside tax, such as a gift card, which takes no
+    share of the order's discount. The order needs a `currency`, a rate on every line, and at most 16 different
+    rates. """
     unit_price: NotRequired[Decimal | str | None]
     """The price of one unit. The default is the item's price in the order's currency. """
 
@@ -453,7 +454,8 @@ class PurchaseRow(TypedDict):
     tax_included: NotRequired[bool | None]
     """Whether the prices contain the lines' `tax`. By default the tax is added. """
     tax_region: NotRequired[str | None]
-    """A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`. """
+    """A label by which reports group the tax, such as `FR` or `reverse-charge`. It has no white space at an end
+    and no invisible character. The lines need a `tax_rate`. """
     wallet_amount: NotRequired[Decimal | str | None]
     """The part of the total that the wallet pays at once. Allowed only if `payment` is `external` or `invoice`. """
 
@@ -517,9 +519,9 @@ class RefundTax(TypedDict):
 
     amount: Decimal | str
     rate: str
-    """A rate of tax, as a percentage from 0 to 100. """
+    """A rate of tax, as a percentage from 0 to 100, or `none` for the lines outside tax. """
     tax: NotRequired[Decimal | str | None]
-    """The tax that `amount` contains. By default kassa computes it. """
+    """The tax that `amount` contains. By default kassa computes it, and it may differ from that only by rounding. """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -679,7 +681,7 @@ class TaxByRate:
     amount: Decimal
     """The money at this rate, including its tax. """
     rate: str
-    """A percentage, without trailing zeros. """
+    """A percentage without trailing zeros, or `none` for the lines outside tax. """
     tax: Decimal
 
 

@@ -1,6 +1,6 @@
 //! Draws baskets and refunds. Most numbers lie at an end of their range, where rounding and bounds matter.
 
-use super::model::{Basket, BasketLine, Order, Part, Request, WHOLE_RATE};
+use super::model::{Basket, BasketLine, Order, Part, Rate, Request, WHOLE_RATE};
 use kassa_contract::orders::LINES_MAX;
 use kassa_contract::request::UNITS_MAX;
 use kassa_contract::taxes::RATES_MAX;
@@ -23,9 +23,10 @@ impl Random {
         self.one_of(&[any, any, small, most - small, most])
     }
 
-    fn rate(&mut self) -> u32 {
+    fn rate(&mut self) -> Rate {
         let any = self.0.random_range(0..=WHOLE_RATE);
-        self.one_of(&[0, 1, 55_000, 70_000, 190_000, 200_000, WHOLE_RATE, any, any])
+        let rate = self.one_of(&[0, 1, 55_000, 70_000, 190_000, 200_000, WHOLE_RATE, any, any]);
+        (!self.one_in(8)).then_some(rate)
     }
 
     /// The lines cost less than `limit` before discounts and tax.
@@ -44,10 +45,13 @@ impl Random {
         let lines = (0..count).map(line).collect();
         let mut basket = Basket { lines, discount: 0, tax_included: self.one_in(2) };
         if self.one_in(2) {
-            basket.discount = self.up_to(basket.prices().iter().sum::<u128>() / 2 * 2);
+            basket.discount = self.up_to(basket.sharing_prices().iter().sum::<u128>() / 2 * 2);
         }
         if self.one_in(4) {
             self.give_own_taxes(&mut basket);
+        }
+        if self.one_in(50) {
+            basket.discount = basket.sharing_prices().iter().sum::<u128>() + 1;
         }
         basket
     }
@@ -63,7 +67,8 @@ impl Random {
     }
 
     pub fn refund(&mut self, order: &Order) -> Request {
-        let (left, mut request) = (order.left(), Request::default());
+        let (left, mut request) =
+            (order.left(), Request { is_of_level_7: !self.one_in(4), ..Request::default() });
         if !self.one_in(3) {
             let every = self.one_of(&[1, 2, 3, 30]);
             for (index, line) in order.lines.iter().enumerate().filter(|(_, it)| it.refunded < it.quantity) {
@@ -86,7 +91,7 @@ impl Random {
         request
     }
 
-    fn named_part(&mut self, left: &[Part]) -> (u32, u128, Option<u128>) {
+    fn named_part(&mut self, left: &[Part]) -> (Rate, u128, Option<u128>) {
         let part = self.one_of(left);
         let rate = if self.one_in(20) { self.rate() } else { part.rate };
         let most = self.one_of(&[part.amount / 4, part.amount / 4, part.amount + 1]);
@@ -94,10 +99,12 @@ impl Random {
         (rate, amount, self.one_in(2).then(|| self.tax(&part, amount)))
     }
 
-    /// A tax at one end of the allowed range, or just beyond.
+    /// A tax at one end of the rate's bounds or of what rounding explains, or just beyond.
     fn tax(&mut self, left: &Part, amount: u128) -> u128 {
         let (least, most) =
             (left.tax.saturating_sub(left.amount.saturating_sub(amount)), amount.min(left.tax));
-        self.one_of(&[least.saturating_sub(1), least, least.midpoint(most), most, most + 1])
+        let share = left.tax.saturating_mul(amount).checked_div(left.amount).unwrap_or(0);
+        let near = (share + self.one_of(&[0, 1, 3, 5, 6])).saturating_sub(3);
+        self.one_of(&[least.saturating_sub(1), least, least.midpoint(most), most, most + 1, near, near, near])
     }
 }

@@ -9,7 +9,7 @@ use kassa_contract::orders::{
     LineName, REFUNDED_LINES_MAX, RefundRequest, Returned, SHIPPED_LINES_MAX, ShipmentRequest,
 };
 use kassa_contract::request::ItemId;
-use kassa_contract::taxes::{AskedPart, RATES_MAX};
+use kassa_contract::taxes::{AskedPart, RATES_MAX, TaxRate};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -60,7 +60,8 @@ pub struct Refund {
     #[schema(inline)]
     tax: Option<Amount>,
     /// For an order with rates: the money to refund at each rate. This counts as an `amount`, and an `amount` beside it must be
-    /// its sum. By default, the money goes to the rates of the refunded units, or else to all rates.
+    /// its sum. By default, the money goes to the rates of the refunded units, or else to all rates. If the order is in
+    /// doubt and the units have several rates, an `amount` needs this field, unless it is 0, their value, or all that is left.
     #[schema(value_type = Option<Vec<RefundTax>>, min_items = 1, max_items = 16)]
     taxes: Option<List<RefundTax, RATES_MAX>>,
     /// Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and if nothing has been shipped,
@@ -105,7 +106,7 @@ pub struct RefundTax {
     rate: Rate,
     #[schema(inline)]
     amount: Amount,
-    /// The tax that `amount` contains. By default kassa computes it.
+    /// The tax that `amount` contains. By default kassa computes it, and it may differ from that only by rounding.
     #[schema(inline)]
     tax: Option<Amount>,
 }
@@ -121,6 +122,10 @@ impl Body for Refund {
 
     fn needs_level_6(&self) -> bool {
         self.taxes.is_some()
+    }
+
+    fn needs_level_7(&self) -> bool {
+        self.taxes.iter().flat_map(|it| &it.0).any(|part| part.rate.0 == TaxRate::NONE)
     }
 }
 

@@ -12,7 +12,7 @@ use kassa_contract::orders::{
     self, LINES_MAX, METADATA_BYTES_MAX, METADATA_PAIRS_MAX, OrderName, Payment, Terms,
 };
 use kassa_contract::request::{ItemId, OrderId, UserId};
-use kassa_contract::taxes::RATES_MAX;
+use kassa_contract::taxes::{RATES_MAX, TaxRate};
 use kassa_contract::v1::{BULK_LINES_MAX, ROWS_MAX, V1Op};
 use serde::Deserialize;
 use std::fmt::Display;
@@ -39,7 +39,8 @@ with_row! {
         /// The payment provider's id of the payment, or your id of the invoice. Not allowed with `wallet`, nor with `hold_seconds`.
         #[schema(value_type = Option<String>, max_length = 256)]
         reference: Option<Note>,
-        /// A label by which reports group the tax, such as `FR` or `reverse-charge`. The lines need a `tax_rate`.
+        /// A label by which reports group the tax, such as `FR` or `reverse-charge`. It has no white space at an end and no invisible
+        /// character. The lines need a `tax_rate`.
         #[schema(value_type = Option<String>, min_length = 1, max_length = 32)]
         tax_region: Option<Region>,
         /// When the invoice has to be paid. kassa only stores this time. Allowed only if `payment` is `invoice`.
@@ -94,8 +95,9 @@ pub struct PurchaseLine {
     #[schema(inline)]
     tax: Option<Amount>,
     /// The line's rate of tax, as a percentage from 0 to 100 with up to four decimals. kassa computes the tax after all
-    /// discounts, once for each rate. The order needs a `currency`, a rate on every line, and at most 16 different rates.
-    #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,3}(\.[0-9]{1,4})?$")]
+    /// discounts, once for each rate. `none` is for a line outside tax, such as a gift card, which takes no share of the order's
+    /// discount. The order needs a `currency`, a rate on every line, and at most 16 different rates.
+    #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,3}(\.[0-9]{1,4})?$|^none$")]
     tax_rate: Option<Rate>,
     /// Where the units are taken. The default is the item's unnamed location.
     #[schema(inline)]
@@ -117,7 +119,7 @@ impl Body for Purchase {
     }
 
     fn needs_level_7(&self) -> bool {
-        self.payment.0 == Payment::Invoice
+        self.payment.0 == Payment::Invoice || has_line_outside_tax(&self.lines.0)
     }
 }
 
@@ -258,6 +260,10 @@ fn has_rate(lines: &[PurchaseLine]) -> bool {
     lines.iter().any(|line| line.tax_rate.is_some())
 }
 
+fn has_line_outside_tax(lines: &[PurchaseLine]) -> bool {
+    lines.iter().any(|line| line.tax_rate.as_ref().is_some_and(|rate| rate.0 == TaxRate::NONE))
+}
+
 /// Checks the lines of a purchase in which some line has a rate.
 fn check_rates(
     lines: &[PurchaseLine],
@@ -268,7 +274,10 @@ fn check_rates(
     for (index, line) in lines.iter().enumerate() {
         let bad = |field, what: &str| Err(bad_body(format!("{at}/lines/{index}/{field}"), what));
         let Some(Rate(rate)) = line.tax_rate else {
-            return bad("tax_rate", "another line has a rate: send one on each line, \"0\" if it has no tax");
+            return bad(
+                "tax_rate",
+                "another line has a rate: send one on each line, \"0\" for a supply without tax, or \"none\" for a gift card",
+            );
         };
         if currency.is_none() {
             return bad("tax_rate", "it needs a currency: send the order's `currency` too");
@@ -316,7 +325,10 @@ impl Body for Purchases {
     }
 
     fn needs_level_7(&self) -> bool {
-        self.orders.0.iter().any(|row| row.payment.0 == Payment::Invoice)
+        self.orders
+            .0
+            .iter()
+            .any(|row| row.payment.0 == Payment::Invoice || has_line_outside_tax(&row.lines.0))
     }
 }
 

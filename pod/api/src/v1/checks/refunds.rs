@@ -8,10 +8,10 @@ mod tests;
 
 use super::{Attempt, Decision, declined};
 use crate::level::check_level;
+use crate::outcome::TAXES_NEEDED;
 use crate::problem::{Code, Problem};
 use crate::v1::large_orders;
 use kassa_contract::level::Level;
-use kassa_contract::money::Money;
 use kassa_contract::orders::{Locator, Order, OrderState, Refund, RefundRequest};
 use kassa_contract::request::{Answer, Request, RequestId};
 use kassa_contract::v1::{Declined, V1Answer, V1Op};
@@ -42,7 +42,7 @@ pub(super) async fn send(
         match declined(&decision) {
             Some(why) if needs_another_read(why, asked, recorded) => {}
             Some(Declined::BadAmount { pointer, .. }) if pointer == "/reference" => {
-                return Err(amount_needed(order.as_ref()));
+                return Err(amount_needed(order.as_ref(), asked));
             }
             Some(_) | None => return Ok(decision),
         }
@@ -70,7 +70,7 @@ fn checked(
     let is_amount_needed = order.is_some_and(|order| needs_amount(order, asked));
     if check_level(&attempt.shop.handle, Level::CORRECTIONS).is_err() {
         // Below this level a refund has neither `reference` nor `if_version`, so the read alone decides.
-        return if is_amount_needed { Err(amount_needed(order)) } else { Ok(asked.clone()) };
+        return if is_amount_needed { Err(amount_needed(order, asked)) } else { Ok(asked.clone()) };
     }
     if is_amount_needed {
         // A shard refuses a `reference` without `settled`, after all its other checks. No client can get that refusal, since
@@ -94,11 +94,10 @@ fn needs_another_read(why: &Declined, asked: &RefundRequest, recorded: Option<&R
 
 /// Whether the units' default amount is uncertain.
 ///
-/// An order is in doubt if a discount is not spread over its lines, or if it has given money back that may have been for any
-/// units. The default is then certain only if it is all that is left of the total, and none of that is for other units: neither
-/// for units that the customer keeps, nor for those of an earlier refund that has paid less than their value.
+/// If the order is [in doubt](Order::is_in_doubt), the default is certain only if it is all that is left of the total, and none of
+/// that is for other units: neither for units that the customer keeps, nor for those of an earlier refund that has paid less than their value.
 fn needs_amount(order: &Order, asked: &RefundRequest) -> bool {
-    if order.state != OrderState::Paid || !has_unshared_discount(order) && !has_excess(order) {
+    if order.state != OrderState::Paid || !order.is_in_doubt() {
         return false;
     }
     // The shard has a refusal of its own for wrong lines.
@@ -106,26 +105,20 @@ fn needs_amount(order: &Order, asked: &RefundRequest) -> bool {
     let mut refunded = order.refunded_units();
     lines.iter().for_each(|(index, it)| refunded[*index] += it.quantity);
     let leaves_units = order.lines.iter().zip(refunded).any(|(line, refunded)| refunded < line.quantity);
-    leaves_units || has_shortfall(order)
+    leaves_units || order.has_short_refund()
 }
 
-fn has_unshared_discount(order: &Order) -> bool {
-    order.currency.is_none() && order.discount > Money::ZERO
+fn amount_needed(order: Option<&Order>, asked: &RefundRequest) -> Problem {
+    let why = match order {
+        Some(order) if !order.has_excess_refund() => WITH_DISCOUNT,
+        Some(order) if has_several_rates(order, asked) => TAXES_NEEDED,
+        Some(_) | None => AFTER_EXCESS,
+    };
+    Problem::new(Code::AmountNeeded, why)
 }
 
-/// Whether a standing refund has paid more than the value of its lines, which is zero if it has none.
-fn has_excess(order: &Order) -> bool {
-    order.valued_refunds().any(|(refund, value)| refund.voided.is_none() && refund.amount > value)
-}
-
-/// Whether a refund with lines is voided, or has paid less than their value.
-fn has_shortfall(order: &Order) -> bool {
-    order
-        .valued_refunds()
-        .any(|(refund, value)| !refund.lines.is_empty() && (refund.voided.is_some() || refund.amount < value))
-}
-
-fn amount_needed(order: Option<&Order>) -> Problem {
-    let is_only_discount = order.is_some_and(|it| has_unshared_discount(it) && !has_excess(it));
-    Problem::new(Code::AmountNeeded, if is_only_discount { WITH_DISCOUNT } else { AFTER_EXCESS })
+fn has_several_rates(order: &Order, asked: &RefundRequest) -> bool {
+    let lines = refunded_lines(order, asked).unwrap_or_default();
+    let rate = |(index, _): &(usize, _)| order.lines[*index].tax_rate;
+    lines.windows(2).any(|pair| rate(&pair[0]) != rate(&pair[1]))
 }

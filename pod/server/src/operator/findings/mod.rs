@@ -11,13 +11,11 @@ pub use kind::{Finding, Kind};
 use super::report::{
     BACKUP_DAMAGED_MS, Disk, Report, Usage, VERSION, is_awaited, is_cut_off, is_heard, silent,
 };
+use kassa_contract::ledger::LEDGER_AHEAD_MAX_S;
 use kassa_contract::status::{LinkStatus, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
 const MIB: u64 = 1 << 20;
-/// Operators are warned if new ledger entries are stamped further in the future than this. That happens after the clocks were
-/// ahead and have been corrected, because a ledger's time never goes back.
-const LEDGER_AHEAD_MAX_S: u64 = 60;
 /// A disk sync that takes longer than this is reported to operators as a slow disk. Disks in data centres take 0.1 to 5 ms, and
 /// spinning disks 10 to 20 ms.
 const SYNC_MAX_US: u64 = 40_000;
@@ -58,14 +56,7 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     found.extend(reports.iter().flat_map(|report| of_pod(report, now_s)));
     found.extend(of_links(reports, &statuses));
     found.extend(of_lookups(&statuses));
-    let ahead_s = reports
-        .iter()
-        .map(|report| report.ledger_ahead_s)
-        .max()
-        .filter(|seconds| *seconds > LEDGER_AHEAD_MAX_S);
-    found.extend(ahead_s.map(|seconds| {
-        Kind::LedgerAhead.found(format!("the ledger's time is {seconds} s ahead of the clocks"))
-    }));
+    found.extend(of_ledger_time(reports));
     if statuses.iter().filter_map(|status| status.backup_ms).max() == Some(BACKUP_DAMAGED_MS) {
         found.push(Kind::BackupDamaged.found("the backup is damaged".to_owned()));
     }
@@ -74,6 +65,13 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     found.extend(zones::findings(&statuses));
     found.sort();
     found
+}
+
+#[must_use]
+pub fn of_ledger_time(reports: &[Report]) -> Option<Finding> {
+    let seconds =
+        reports.iter().map(|report| report.ledger_ahead_s).max().filter(|it| *it > LEDGER_AHEAD_MAX_S)?;
+    Some(Kind::LedgerAhead.found(format!("the ledger's time is {seconds} s ahead of the clocks")))
 }
 
 fn of_cluster_clock(reports: &[Report]) -> Option<Finding> {

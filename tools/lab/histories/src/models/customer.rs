@@ -130,6 +130,11 @@ impl User {
                 (_, V1Op::Refund(_, asked)) if record.declined() == Some(&amount_needed()) => {
                     placed.needs_amount(asked)
                 }
+                (_, V1Op::Refund(_, asked))
+                    if placed.refusal_of_tax(asked).is_some_and(|expected| is_told(&expected, record)) =>
+                {
+                    true
+                }
                 (Some(expected), _) => is_told(&expected, record),
                 // The model has no clock, and by a wrong clock any later end may be more than a week away.
                 (None, V1Op::Extend(_, until)) => {

@@ -15,7 +15,7 @@ use kassa_contract::orders::{
 use kassa_contract::request::ItemId;
 use kassa_contract::v1::{Declined, V1Op};
 use num_bigint::BigInt;
-use rates::Taken;
+use rates::{Rules, Taken};
 use std::hash::{Hash, Hasher};
 
 // The model does not predict the texts of refusals.
@@ -145,8 +145,12 @@ impl Placed {
         match op {
             V1Op::Ship(_, asked) => Some((self.shipped(asked).ok()?, 0)),
             V1Op::Refund(_, asked) => {
-                let tax = shown.refunds.iter().find(|it| it.id == asked.id).map(|it| it.tax);
-                self.refunded(asked, tax).ok()
+                let shown = shown.refunds.iter().find(|it| it.id == asked.id);
+                let under = |rules| self.refunded(asked, shown.map(|it| it.tax), rules).ok();
+                let taxes_of = |refund: Option<&Refund>| refund.map(|it| it.taxes.clone());
+                under(Rules::Level7)
+                    .filter(|(after, _)| taxes_of(after.order.refunds.last()) == taxes_of(shown))
+                    .or_else(|| under(Rules::Level6))
             }
             V1Op::Correct(_, asked) => self.corrected(asked).ok()?,
             V1Op::RecordPayment(_, asked) => self.paid(asked).ok(),
@@ -197,7 +201,12 @@ impl Placed {
     ///
     /// A client cannot tell at which cluster level its refund was decided. So the default tax is that of level 3 if the answer
     /// has shown exactly that tax, and that of level 4 otherwise.
-    fn refunded(&self, asked: &RefundRequest, shown_tax: Option<Money>) -> Result<(Self, i128), Declined> {
+    fn refunded(
+        &self,
+        asked: &RefundRequest,
+        shown_tax: Option<Money>,
+        rules: Rules,
+    ) -> Result<(Self, i128), Declined> {
         let order = &self.order;
         if order.refunds.iter().any(|it| it.id == asked.id) {
             return Err(Declined::IdReused);
@@ -215,7 +224,7 @@ impl Placed {
         }
         let value = taken.iter().map(|it| it.value).sum();
         let has_rates = order.lines.iter().any(|line| line.tax_rate.is_some());
-        let taxes = if has_rates { self.parts_by_rate(asked, &taken)? } else { Vec::new() };
+        let taxes = if has_rates { self.parts_by_rate(asked, &taken, rules)? } else { Vec::new() };
         let (amount, mut tax) = if has_rates {
             (taxes.iter().map(|it| it.amount).sum(), taxes.iter().map(|it| it.tax).sum())
         } else if asked.taxes.is_empty() {
@@ -379,6 +388,12 @@ impl Placed {
         asked.amount.is_none() && is_in_doubt && (leaves_units || is_short)
     }
 
+    /// The refusal that cluster level 7 may give in place of [`Self::refusal`], for a refund whose tax does not follow its rates.
+    pub(super) fn refusal_of_tax(&self, asked: &RefundRequest) -> Option<Declined> {
+        let refusal = self.refunded(asked, None, Rules::Level7).err();
+        refusal.filter(|it| matches!(it, Declined::TaxesNeeded | Declined::BadAmount { .. }))
+    }
+
     /// Why this order refuses an operation, if it does.
     pub(super) fn refusal(&self, op: &V1Op) -> Option<Declined> {
         let order = &self.order;
@@ -390,7 +405,7 @@ impl Placed {
             V1Op::Release(_) if order.state == OrderState::Released && order.replaced_by.is_none() => None,
             V1Op::Capture(..) | V1Op::Release(_) | V1Op::Extend(..) => self.why_not_held(),
             V1Op::Refund(_, asked) if order.refunds.iter().all(|it| it.request != refund_key(asked)) => {
-                self.refunded(asked, None).err()
+                self.refunded(asked, None, Rules::Level6).err()
             }
             V1Op::Ship(_, asked) => match order.shipments.iter().find(|it| it.request == shipment_key(asked))
             {

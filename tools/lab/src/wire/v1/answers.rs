@@ -66,6 +66,7 @@ fn refusal(problem: &Value) -> Option<Refusal> {
         "bad_amount" => {
             Declined::BadAmount { pointer: problem["pointer"].as_str()?.into(), why: detail.into() }
         }
+        "taxes_needed" => Declined::TaxesNeeded,
         "amount_needed" => kassa_histories::v1::amount_needed(),
         "bad_body" if problem["pointer"] == "/expires_at" => Declined::HoldTooLong,
         "no_price" => Declined::NoPrice(sku?, None),

@@ -4,6 +4,7 @@
 use super::*;
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::LedgerTime;
+use kassa_contract::money::Money;
 use kassa_contract::orders::{Line, LineName, Returned, Void};
 
 /// The longest history that is tried.

@@ -30,12 +30,20 @@ struct Rate {
 
 type Rates = BTreeMap<TaxRate, Rate>;
 
+/// The cluster level whose rules decide a refund. A client cannot tell which it was.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rules {
+    Level6,
+    Level7,
+}
+
 impl Placed {
     /// The parts of a new refund.
     pub(super) fn parts_by_rate(
         &self,
         asked: &RefundRequest,
         taken: &[Taken],
+        rules: Rules,
     ) -> Result<Vec<RatePart>, Declined> {
         let count = |amount| in_coins(amount, self.order.decimals).ok_or(BAD_AMOUNT);
         let mut rates = self.rates(taken).ok_or(BAD_AMOUNT)?;
@@ -52,6 +60,11 @@ impl Placed {
             if amount > left {
                 return Err(EXCEEDS_ORDER);
             }
+            let has_several_rates = rates.values().filter(|it| it.value > 0).count() > 1;
+            let is_uncertain = has_several_rates && ![0, value, left].contains(&amount);
+            if rules == Rules::Level7 && is_uncertain && self.has_paid_beyond_units() {
+                return Err(Declined::TaxesNeeded);
+            }
             spread(amount, &mut rates);
         }
         if asked.tax.is_some() && rates.len() > 1 {
@@ -60,19 +73,36 @@ impl Placed {
         let mut parts = Vec::new();
         for (&rate, it) in rates.iter().rev() {
             let (least, most) = (it.tax_left.saturating_sub(it.left - it.amount), it.amount.min(it.tax_left));
-            let tax = match asked.tax.map(count).transpose()?.or(it.given_tax) {
-                Some(tax) if tax < least || tax > most => return Err(EXCEEDS_ORDER),
-                Some(tax) => tax,
-                None if asked.amount.is_none() && it.amount == it.value => it.tax_of_lines,
-                None => {
-                    let at_ratio_of_rest = share(it.tax_left, (0, it.amount), it.left);
-                    self.tax_at_ratio_of(&it.lines, it.amount).unwrap_or(at_ratio_of_rest)
-                }
+            let at_ratio_of_rest = share(it.tax_left, (0, it.amount), it.left);
+            let default = if asked.amount.is_none() && it.amount == it.value {
+                it.tax_of_lines
+            } else if rules == Rules::Level7 && it.amount > it.value {
+                at_ratio_of_rest
+            } else {
+                self.tax_at_ratio_of(&it.lines, it.amount).unwrap_or(at_ratio_of_rest)
             };
-            let [amount, tax] = [it.amount, tax.clamp(least, most)].map(|it| coins(it, self.order.decimals));
-            parts.extend((it.amount > 0).then_some(RatePart { rate, amount, tax }));
+            let default = default.clamp(least, most);
+            let given = asked.tax.map(count).transpose()?.or(it.given_tax).unwrap_or(default);
+            if given < least || given > most {
+                return Err(EXCEEDS_ORDER);
+            }
+            let [amount, tax] = [it.amount, given].map(|it| coins(it, self.order.decimals));
+            let part = RatePart { rate, amount, tax };
+            let is_near = |tax: u64| given.abs_diff(tax.clamp(least, most)) <= it.rounding(rate);
+            let follows_rate = is_near(default) || is_near(tax_in(it.amount, rate));
+            let was_voided =
+                self.order.refunds.iter().any(|it| it.voided.is_some() && it.taxes.contains(&part));
+            if rules == Rules::Level7 && !follows_rate && !was_voided {
+                return Err(BAD_AMOUNT);
+            }
+            parts.extend((it.amount > 0).then_some(part));
         }
         Ok(parts)
+    }
+
+    fn has_paid_beyond_units(&self) -> bool {
+        let mut refunds = self.order.refunds.iter().zip(&self.refund_values);
+        refunds.any(|(refund, &value)| refund.voided.is_none() && refund.amount > value)
     }
 
     fn rates(&self, taken: &[Taken]) -> Option<Rates> {
@@ -95,6 +125,20 @@ impl Placed {
         }
         Some(rates)
     }
+}
+
+impl Rate {
+    /// By how many coins a given tax may differ from the right one.
+    fn rounding(&self, rate: TaxRate) -> u64 {
+        let units: u64 = self.lines.iter().map(|(_, it)| it.quantity).sum();
+        if rate.millionths() == 0 { 0 } else { 2 + units / 2 }
+    }
+}
+
+/// The tax that `amount` includes at this rate, to the nearest coin.
+fn tax_in(amount: u64, rate: TaxRate) -> u64 {
+    let millionths = u64::from(rate.millionths());
+    (2 * amount * millionths / (1_000_000 + millionths)).div_ceil(2)
 }
 
 /// Fills the rates of the refunded units by their values, and then all rates by what they have left.

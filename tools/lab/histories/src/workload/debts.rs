@@ -55,7 +55,7 @@ impl Workload {
         Some(if rng.random_bool(0.5) { with_version(&op, some_version(order, rng)) } else { op })
     }
 
-    /// Whoever owes money pays all of it, or another amount.
+    /// The side that owes money pays all of it, or another amount.
     fn pay_debt(&self, rng: &mut impl Rng) -> Option<(&Order, V1Op)> {
         let order = self.shown_order(has_debt, rng)?;
         let (owed, other) = (order.outstanding(), SignedMoney::from(self.some_amount(order, rng)));

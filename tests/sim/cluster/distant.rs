@@ -158,6 +158,27 @@ fn no_far_candidate_gives_up_when_the_near_leader_hangs() {
     assert_eq!(BTreeSet::from_iter(candidacies).len(), ballots.len(), "{ballots:?}");
 }
 
+/// A stall delays an answer to a ping. At this distance, each answer is remembered for two seconds.
+#[test]
+fn a_stall_each_second_does_not_keep_all_leaders_on_one_pod() {
+    let sell_with_stalls = |world: &mut World| {
+        for _ in 0..8 {
+            let until_us = world.now_us + 250_000;
+            world.pods.iter_mut().for_each(|pod| pod.paused_until_us = until_us);
+            run(world, SECOND_US);
+        }
+        let shards = world.pods[0].status().expect("it runs").shards;
+        BTreeSet::from_iter(shards.iter().filter_map(|shard| shard.leader))
+    };
+    let conditions = Conditions::at_distance(3, ROUND_TRIP_US_MAX);
+    let mut world = world(Scenario { conditions, operations: 50_000, ..calm() }, 1);
+    run(&mut world, 5 * SECOND_US);
+    (1..3).for_each(|pod| world.input(pod, Input::Drain(true)));
+    assert_eq!(sell_with_stalls(&mut world), [0].into());
+    (1..3).for_each(|pod| world.input(pod, Input::Drain(false)));
+    assert_eq!(sell_with_stalls(&mut world), [0, 1, 2].into());
+}
+
 /// Counts the messages for which `is_counted` holds from now on, and loses none.
 fn count(
     steps: &mut Steps,

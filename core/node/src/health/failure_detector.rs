@@ -287,6 +287,14 @@ impl FailureDetector {
         self.peers.iter().filter_map(|(&pod, peer)| Some((pod, *peer.answers.iter().max()?)))
     }
 
+    /// The longest recent latency of each connected peer that two answers in a row have had. A single stall does not raise it.
+    pub fn lasting_delays(&self) -> impl Iterator<Item = (PodId, Span)> {
+        self.peers.iter().filter_map(|(&pod, peer)| {
+            let pairs = peer.answers.iter().zip(peer.answers.iter().skip(1));
+            Some((pod, *pairs.map(|(first, second)| first.min(second)).max()?))
+        })
+    }
+
     /// The `replicas` that are fitter to lead than this pod. There are none while this pod is healthy.
     pub fn successors<'a>(&'a self, replicas: &'a [PodId]) -> impl Iterator<Item = PodId> + 'a {
         let own = self.unfitness(self.me);

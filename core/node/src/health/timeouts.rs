@@ -27,6 +27,9 @@ const DISTANT_FROM: Span = Span::from_millis(25);
 /// next one, and a replica would wait twice as long before it repeats a request.
 const ROUND_TRIP_TOLD_MAX: Span = Span::from_millis(600);
 
+/// How long each pod takes to answer.
+type Delays = SmallVec<(PodId, Span), 8>;
+
 #[derive(Default)]
 pub struct Timeouts {
     adjust_at: Time,
@@ -67,15 +70,19 @@ impl Timeouts {
         if !were_stretched && !self.are_stretched {
             return;
         }
+        let slowest: Delays = detector.slowest_answers().collect();
+        // A time-out must outlast each late answer. But one late answer does not make the next election slow.
+        let lasting: Delays = detector.lasting_delays().collect();
         for replica in shards.groups_mut().map(|group| group.replica_mut()) {
-            let delay = majority_delay(replica, detector).unwrap_or_default().max(own);
-            replica.set_election_timeout_min(now, timeout_for(delay));
-            self.are_elections_slow |= delay >= ELECTIONS_SLOW_FROM;
+            let delay = |answers| majority_delay(replica, detector, answers).unwrap_or_default().max(own);
+            self.are_elections_slow |= delay(&lasting) >= ELECTIONS_SLOW_FROM;
+            let timeout = timeout_for(delay(&slowest));
+            replica.set_election_timeout_min(now, timeout);
         }
     }
 
     fn tell_round_trips(&mut self, detector: &FailureDetector, shards: &mut Shards) {
-        let distant: SmallVec<(PodId, Span), 8> =
+        let distant: Delays =
             detector.slowest_answers().filter(|(_, answer)| *answer >= DISTANT_FROM).collect();
         if std::mem::replace(&mut self.has_distant_peers, !distant.is_empty()) || self.has_distant_peers {
             shards.set_round_trips(|pod| {
@@ -91,13 +98,13 @@ impl Timeouts {
 /// How long the fastest peers take to answer that form a quorum with `replica`. `None` if too few are connected.
 ///
 /// A silent peer may hang, and the quorum would then have to do without it. So it counts as being as slow as the slowest peer.
-fn majority_delay(replica: &Replica, detector: &FailureDetector) -> Option<Span> {
+fn majority_delay(replica: &Replica, detector: &FailureDetector, answers: &Delays) -> Option<Span> {
     let members = replica.members();
-    let of_members = || detector.slowest_answers().filter(|(pod, _)| members.has_pod(*pod));
+    let of_members = || answers.iter().copied().filter(|(pod, _)| members.has_pod(*pod));
     let slowest = of_members().map(|(_, delay)| delay).max().unwrap_or_default();
     let of_peers =
         of_members().map(|(pod, delay)| (pod, if detector.answers(pod) { delay } else { slowest }));
-    let delays: SmallVec<(PodId, Span), 8> = of_peers.chain([(replica.member().pod, Span(0))]).collect();
+    let delays: Delays = of_peers.chain([(replica.member().pod, Span(0))]).collect();
     let answers_within = |pod, limit| delays.iter().any(|&(of, delay)| of == pod && delay <= limit);
     let limits = delays.iter().map(|&(_, delay)| delay);
     limits.filter(|&limit| members.is_quorum(|member| answers_within(member.pod, limit))).min()

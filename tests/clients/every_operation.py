@@ -38,12 +38,12 @@ def prepare(operation):
     purchase = {"lines": [{"sku": sku, "quantity": 1}], "payment": "external"}
     if "ship" in operation:
         purchase["ship"] = True
-    elif "refund" not in operation:
+    elif "refund" not in operation and not operation.startswith("record_payment"):
         purchase["hold_seconds"] = 60
     order = ask("PUT", f"/v1/customers/{customer}/orders/1", purchase)
     if "shipment" in operation:
         ask("PUT", f"/v1/orders/{order['ref']}/shipments/1", {})
-    if operation.startswith("void_refund"):
+    if operation.startswith(("void_refund", "fail_refund")):
         ask("PUT", f"/v1/orders/{order['ref']}/refunds/1", {"amount": "1", "reason": "test"})
     cart = ask("POST", f"/orders/create/{customer}")["order_id"]
     ask("POST", f"/orders/addItem/{cart}/{sku}")
@@ -55,7 +55,7 @@ def prepare(operation):
         **dict.fromkeys(["sku", "item_id"], sku),
         **dict.fromkeys(["customer", "user_id"], customer),
         **dict.fromkeys(["order_id", "order_ids"], cart),
-        **dict.fromkeys(["id", "refund", "shipment", "price", "amount", "quantity", "limit"], 1),
+        **dict.fromkeys(["id", "refund", "payment", "shipment", "price", "amount", "quantity", "limit"], 1),
         **dict.fromkeys(["n", "n_items", "n_users", "item_price", "starting_stock", "starting_money"], 1),
         "ref": order["ref"],
         "from": "now",
@@ -80,6 +80,8 @@ def prepare(operation):
         "extend_order": {"expires_at": order["expires_at"]},
         "refund_order": {"amount": "1", "reason": "test"},
         "void_refund": {"reason": "test"},
+        "fail_refund": {"reason": "test"},
+        "record_payment": {"amount": "1", "via": "other", "reason": "test"},
         "void_shipment": {"reason": "test"},
         "track_shipment": {"reference": "parcel-1"},
     }

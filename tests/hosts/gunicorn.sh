@@ -13,6 +13,6 @@ trap 'rm -rf "$work"' EXIT
 cp -R clients/python "$work/client"
 python3 -m venv "$work/venv"
 "$work/venv/bin/pip" install --quiet --constraint clients/python/requirements-dev.txt "$work/client" \
-  gunicorn==27.0.1 pytest respx==0.23.1 vcrpy==10.0.0
+  gunicorn==27.0.1 pytest respx==0.23.1 vcrpy==11.2.0
 "$work/venv/bin/pytest" --quiet -p no:cacheprovider tests/hosts/gunicorn_test.py
 KASSA_TRUST_ANSWERS=1 "$work/venv/bin/pytest" --quiet -p no:cacheprovider tests/hosts/doubles_test.py

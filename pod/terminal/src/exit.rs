@@ -1,7 +1,8 @@
 //! Ends the process with a message on stderr, without running destructors.
 
+use crate::log_queue::{self, LogQueue};
+use crate::password;
 use crate::prose::escape_prose;
-use crate::{log_queue, password};
 use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 
@@ -20,7 +21,7 @@ pub fn fail_stop(what: &str) -> ! {
 fn stop(why: &str, code: u8) -> ! {
     static FIRST: Mutex<()> = Mutex::new(());
     let _first = FIRST.lock().unwrap_or_else(PoisonError::into_inner);
-    say(why);
+    write_line(why, LogQueue::end_with);
     std::process::exit(i32::from(code))
 }
 
@@ -36,10 +37,14 @@ pub fn refused(why: &str) -> ! {
 /// stderr is a closed pipe or a file on a full disk. In a process with a log, the line follows the log's queued lines, and is
 /// waited for only a moment.
 pub fn say(what: &str) {
+    write_line(what, LogQueue::push_last);
+}
+
+fn write_line(what: &str, push: fn(&LogQueue, String)) {
     let what = password::hide_in_arguments(what, arguments());
     let line = format!("kassa: {}\n", password::hide_in_text(&escape_prose(&what)));
     match log_queue::get() {
-        Some(queue) => queue.push_last(line),
+        Some(queue) => push(queue, line),
         None => drop(std::io::stderr().write_all(line.as_bytes())),
     }
 }

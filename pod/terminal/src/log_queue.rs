@@ -51,6 +51,8 @@ enum Item {
     Line(Box<str>),
     /// Is answered once all earlier lines are written.
     Flush(Sender<()>),
+    /// A line after which nothing is written.
+    End(Box<str>),
 }
 
 #[derive(Debug, Default)]
@@ -83,6 +85,13 @@ impl LogQueue {
         self.flush();
     }
 
+    /// Ends the log with this line, although other threads go on until the process exits. Waits a moment for it to be written.
+    pub(crate) fn end_with(&self, line: String) {
+        if self.items.send(Item::End(line.into())).is_ok() {
+            self.flush();
+        }
+    }
+
     /// How many lines have found the queue full, or could not be written.
     pub fn dropped_lines(&self) -> u64 {
         self.counts.dropped_lines.load(Relaxed)
@@ -113,6 +122,7 @@ fn write_items(items: &Receiver<Item>, counts: &Counts, mut out: impl Write, tel
     for item in items {
         let line = match item {
             Item::Line(line) => line,
+            Item::End(line) => return drop(out.write_all(line.as_bytes())),
             Item::Flush(done) => {
                 // An error means that the caller has stopped waiting.
                 let _ = done.send(());
@@ -154,6 +164,17 @@ mod tests {
         assert!((900..LINES / 2).contains(&(kept.len() as u64)), "{} lines are kept", kept.len());
         assert_eq!(kept.len() as u64 + dropped, LINES);
         assert_eq!(told.iter().sum::<u64>(), dropped);
+    }
+
+    #[test]
+    fn nothing_follows_the_line_that_ends_the_log() {
+        let (reader, writer) = io::pipe().unwrap();
+        let queue = LogQueue::start(writer, drop).unwrap();
+        queue.push("before\n".to_owned());
+        queue.end_with("why\n".to_owned());
+        queue.push("after\n".to_owned());
+        drop(queue);
+        assert_eq!(io::read_to_string(reader).unwrap(), "before\nwhy\n");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The `kassa` command.
 
 use kassa::cli;
-use kassa_terminal::exit::{fail_stop, say};
+use kassa_terminal::exit::{fail_stop, say_last};
 use kassa_terminal::{fail, log_queue};
 use std::process::ExitCode;
 
@@ -28,7 +28,7 @@ fn main() -> ExitCode {
             exit.into()
         }
         Err(error) => {
-            say(&format!("{error:#}"));
+            say_last(&format!("{error:#}"));
             fail::exit_of(&error).into()
         }
     }

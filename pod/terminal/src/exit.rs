@@ -21,7 +21,7 @@ pub fn fail_stop(what: &str) -> ! {
 fn stop(why: &str, code: u8) -> ! {
     static FIRST: Mutex<()> = Mutex::new(());
     let _first = FIRST.lock().unwrap_or_else(PoisonError::into_inner);
-    write_line(why, LogQueue::end_with);
+    say_last(why);
     std::process::exit(i32::from(code))
 }
 
@@ -38,6 +38,11 @@ pub fn refused(why: &str) -> ! {
 /// waited for only a moment.
 pub fn say(what: &str) {
     write_line(what, LogQueue::push_last);
+}
+
+/// Like [`say`], for the reason why the process ends. The log takes no further line.
+pub fn say_last(why: &str) {
+    write_line(why, LogQueue::end_with);
 }
 
 fn write_line(what: &str, push: fn(&LogQueue, String)) {
